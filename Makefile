@@ -19,7 +19,7 @@ V3_TESTS = $(addprefix tests/compat/, api/test_random_operations.py api/test_wat
 	api/test_lock_election_real.py api/test_errors_real.py api/test_limits_real.py \
 	security/test_auth_real.py security/test_auth_matrix_real.py etcdctl/test_real_etcdctl_on_ours.py)
 
-.PHONY: help help-all run build unit test check dev format coverage test-rest test-programs test-lowest test-windows test-all browser scenarios sim models crash power soak sizes slow-store large-cluster neighbours compare unhealthy program-faults campaign client-campaign backup-model damage damage-cluster repair-model rescue-model attacks bench sweep v2-compare proxy-compare newer round-trip robustness kubernetes gate docs screenshots wheels wheel-test deploy-test setup
+.PHONY: help help-all run build unit test check dev format coverage test-rest test-programs test-lowest test-windows test-all browser scenarios step sim models power sizes neighbours compare program-faults attacks bench sweep v2-compare proxy-compare newer robustness kubernetes gate docs screenshots wheels wheel-test deploy-test setup
 
 LIST_TARGETS = awk -F ' *\#\# ' '/^\#\#\# / { print "\n" substr($$0, 5) } /^[a-z0-9-]+:.* \#\# / { sub(":.*", "", $$1); printf "make %-15s %s\n", $$1, $$2 }'
 
@@ -73,10 +73,10 @@ coverage:             ## the lines that `make test` does not reach, or the tests
 
 # These tests wait for timers half of the time, so two cores can serve more of them.
 test-rest: test-programs ## the tests marked slow, and what `make test` skipped; ARGS=--full adds long variants
-	ETCDKIT_MUST_HAVE="$$(tools/clients.sh)" .venv/bin/python $(PYTEST) --numprocesses=6 --part=rest --no-loadscope-reorder $(ARGS)
+	ETCDKIT_MUST_HAVE="$$(tools/clients.sh rest $(if $(filter --full,$(ARGS)),benchmark))" .venv/bin/python $(PYTEST) --numprocesses=6 --part=rest --no-loadscope-reorder $(ARGS)
 
 test-programs: dev    ## set up what test-rest needs: upstream etcd 3.5, 3.6 and 3.7, the last release, other clients
-	tools/clients.sh >/dev/null & trap wait EXIT; \
+	tools/clients.sh rest >/dev/null
 	.venv/bin/python -m tools.releases previous
 
 test-lowest: dev      ## the tests that use libraries, with the lowest version of each that pyproject.toml allows
@@ -98,6 +98,9 @@ scenarios: dev        ## replay the raft scenario files below DIR (default: thos
 
 ### Long runs with faults
 
+step: dev             ## the long form of one step in tools/gate_steps.py: ARGS=campaign, ARGS="soak ETCDKIT_SOAK_MINUTES=5"
+	@.venv/bin/python -m tools.gate --step $(ARGS)
+
 sim: dev              ## clusters in virtual time, SEEDS of them (default 1000, about 10 minutes) from FIRST on: sim/README.md
 	.venv/bin/python -m sim --seeds $${SEEDS:-1000} --first $${FIRST:-0}
 
@@ -105,27 +108,11 @@ models: dev           ## check the models of Raft, reads and leases with Spin: a
 	@tools/clients.sh spin >/dev/null
 	.venv/bin/python tools/models.py $(ARGS)
 
-crash: dev            ## kill -9 under load, ROUNDS times (default 100, about 5 minutes); SYNC_MS=30 slows the disk
-	ETCDKIT_CRASH_ROUNDS=$${ROUNDS:-100} ETCDKIT_SYNC_MS=$${SYNC_MS:-0} .venv/bin/python -m pytest tests/e2e/disk/test_crash.py
-
 power: dev            ## as root: real power cuts, 1,000 under load and two at each sync and rename; ARGS=--help for fewer
 	.venv/bin/python -m tests.power $(ARGS)
 
-soak: dev             ## a cluster that grows old under load, for MINUTES (default 60); FORM=upgrade, upstream, tight or unattended; needs Go
-	@tools/build_etcd.sh 3.7.5
-	@[ "$(FORM)" != upstream ] || tools/build_etcd.sh 3.5.37
-	@[ "$(FORM)" != upgrade ] || .venv/bin/python -m tools.releases previous
-	ETCDKIT_SOAK_MINUTES=$${MINUTES:-60} ETCDKIT_SOAK_FORM=$(FORM) ETCDKIT_SOAK_SEED=$${SEED:-$$$$} \
-	.venv/bin/python -m pytest -s -rs tests/soak/test_$(if $(filter unattended,$(FORM)),unattended,soak).py $(ARGS)
-
 sizes: dev            ## as root: three members under each size of docs/deploy/production.md; ARGS="-k small" for one
 	ETCDKIT_SIZES=1 .venv/bin/python -m pytest -s -rs tests/soak/test_sizes.py $(ARGS)
-
-slow-store: dev       ## as root: backups, joins, repairs and doctor on a store that takes minutes to read: 8 minutes
-	ETCDKIT_SLOW_STORE=1 .venv/bin/python -m pytest --numprocesses=6 -rfEs tests/soak/test_slow_store.py $(ARGS)
-
-large-cluster: dev    ## routine work on three members with 16 GB, or what the disk allows: 30 minutes
-	ETCDKIT_LARGE_CLUSTER=1 .venv/bin/python -m pytest -s -rs tests/soak/test_large_cluster.py $(ARGS)
 
 neighbours: dev       ## as root: a client beside fast, slow and hung ones, on members with 512 MiB; ARGS=proxy for fewer; needs Go
 	@tools/build_etcd.sh 3.7.5
@@ -134,40 +121,9 @@ neighbours: dev       ## as root: a client beside fast, slow and hung ones, on m
 compare: dev          ## the same faults on the PREVIOUS release and on the checkout, which may not be worse; ARGS=leader for fewer
 	.venv/bin/python -m tests.compare --previous=$(PREVIOUS) --candidate=$(CANDIDATE) $(ARGS)
 
-unhealthy: dev        ## a member of ours and one of upstream in each unhealthy state, as 3.5 and 3.7; needs Go
-	@for version in 3.5.37 3.7.5; do tools/build_etcd.sh $$version || exit; done
-	ETCDKIT_ALL_STATES=1 ETCDKIT_CANDIDATE=$(CANDIDATE) .venv/bin/python -m pytest --numprocesses=4 -rfEs \
-	tests/compat/unhealthy $(ARGS)
-
 program-faults: dev   ## Patroni, jetcd, Go's and Node's clients through faults, here and on upstream; ARGS=jetcd for fewer
-	@tools/clients.sh faults >/dev/null
+	@tools/clients.sh etcd-3.5.37 etcd-3.7.5 postgresql java >/dev/null
 	.venv/bin/python -m tests.programs --candidate=$(CANDIDATE) $(ARGS)
-
-campaign: dev         ## clusters of 3 and 5 killed, paused, partitioned, ROUNDS times each (default 200, 45 minutes); SYNC_MS=30
-	@! command -v go >/dev/null || for version in 3.5.37 3.6.18 3.7.5; do tools/build_etcd.sh $$version || exit; done
-	.venv/bin/python -m tools.releases previous
-	ETCDKIT_CLUSTER_ROUNDS=$${ROUNDS:-200} ETCDKIT_SYNC_MS=$${SYNC_MS:-0} .venv/bin/python -m pytest -rfEs \
-	tests/e2e/clusters/test_cluster_campaign.py tests/e2e/clusters/test_busy_catch_up.py $(ARGS)
-
-client-campaign: dev  ## the Python client while members fail ROUNDS times (default 6), also behind HAProxy and nginx: 40 minutes
-	ETCDKIT_MUST_HAVE="$$(tools/clients.sh proxies)" ETCDKIT_CLIENT_ROUNDS=$${ROUNDS:-6} \
-	.venv/bin/python -m pytest tests/e2e/client/test_client_campaign.py tests/e2e/client/test_service_campaign.py \
-		tests/e2e/client/test_readme_campaign.py $(ARGS)
-
-backup-model: dev     ## archives against a model, with restores, crashes and full disks: SEEDS runs (default 200)
-	ETCDKIT_ARCHIVE_SEEDS=$${SEEDS:-200} .venv/bin/python -m pytest tests/e2e/archives/test_archive_model.py
-
-damage: dev           ## random corruption in the stores of stopped and running members, TRIALS times (default 1000, 6 minutes)
-	ETCDKIT_DAMAGE_TRIALS=$${TRIALS:-1000} .venv/bin/python -m pytest -s tests/e2e/recovery/test_store_damage.py
-
-damage-cluster: dev   ## the same in a cluster under load, whose members must repair themselves, TRIALS times (default 200)
-	ETCDKIT_DAMAGE_TRIALS=$${TRIALS:-200} .venv/bin/python -m pytest -s tests/e2e/recovery/test_cluster_damage.py
-
-repair-model: dev     ## all states of self-repair with FAULTS among five members (default 2), and PATHS on real ones (default 20)
-	ETCDKIT_MODEL_FAULTS=$${FAULTS:-2} ETCDKIT_MODEL_PATHS=$${PATHS:-20} .venv/bin/python -m pytest -s tests/unit/server/datadir/test_repair_model.py tests/e2e/recovery/test_repair_paths.py
-
-rescue-model: dev     ## recovery of randomly corrupted members against a model, SEEDS of them (default 200, about 5 minutes)
-	ETCDKIT_RESCUE_SEEDS=$${SEEDS:-200} .venv/bin/python -m pytest tests/model/test_rescue_against_model.py
 
 attacks: dev          ## hostile clients against a cluster, SECONDS each (default 30, about 25 minutes; needs an idle machine)
 	.venv/bin/python -m tests.e2e.attacks --seconds $(SECONDS) $(ARGS)
@@ -195,10 +151,6 @@ proxy-compare: dev    ## the v3 API through `etcd gateway`, compared with upstre
 newer: dev .reference/3.6.18/etcdutl ## compare with upstream 3.6, built from its source: needs Go
 	.venv/bin/python -m pytest tests/compat/versions/test_etcdutl_newer_real.py
 
-round-trip: dev       ## 100,000 keys from upstream to etcdkit and back, with 20 kills; and all point-in-time restores
-	ETCDKIT_ROUND_TRIP_KEYS=100000 ETCDKIT_ROUND_TRIP_KILLS=20 ETCDKIT_POINT_IN_TIME=1 \
-	.venv/bin/python -m pytest tests/compat/storage/test_round_trip_real.py tests/compat/storage/test_point_in_time_real.py
-
 robustness: dev       ## etcd's own robustness suite, built from its source, COUNT times (default 2): needs Go
 	@tools/robustness.sh
 
@@ -207,8 +159,8 @@ kubernetes: dev       ## Kubernetes' control plane on three members, from kubead
 
 ### Publishing
 
-gate: dev             ## as root: the release gate, for many hours; resumes; ARGS=--list prints its steps and record
-	@.venv/bin/python tools/gate.py $(ARGS)
+gate: dev             ## as root: the release gate, about two hours on two cores; resumes; ARGS=--long, or ARGS=--list
+	@.venv/bin/python -m tools.gate $(ARGS)
 
 docs:                 ## the documentation site, into build/site
 	@tools/build_docs.sh

@@ -1,14 +1,13 @@
 #!/usr/bin/env bash
 # Sets up the programs of others that tests need, as far as this machine and this user allow. The Makefile calls it.
 #
-#   tools/clients.sh quick    for `make test`: the etcd 3.4 of Debian 12
-#   tools/clients.sh proxies  for `make client-campaign`: HAProxy and nginx
-#   tools/clients.sh helm     for `make deploy-test`: Helm, with micromamba from conda-forge
-#   tools/clients.sh spin     for `make models`: the model checker Spin
-#   tools/clients.sh          the first three, Prometheus, vip-manager; as root PostgreSQL and Chromium; with Go, its
-#                             etcd 3.5, 3.6 and 3.7, its benchmark tool, and the scenarios of its raft library
-#   tools/clients.sh faults   for `make program-faults`: with Go, its etcd 3.5 and 3.7; as root PostgreSQL, a JDK and Maven
+#   tools/clients.sh NAME...  the names are those of the function `has`, and these two:
 #
+#   quick    for `make test`: the etcd 3.4 of Debian 12
+#   rest     for `make test-rest`: also Prometheus, vip-manager, HAProxy, nginx, Helm and our previous release; as root
+#            PostgreSQL and Chromium; with Go, its etcd 3.5, 3.6 and 3.7, and the scenarios of its raft library
+#
+# Helm, and Java with Maven, come from conda-forge, and need micromamba.
 # Node is not installed: Debian's npm needs hundreds of packages.
 #
 # Prints the names of what is available afterwards. If they are exported as ETCDKIT_MUST_HAVE, tests that miss one of them
@@ -18,6 +17,7 @@
 cd "$(dirname "$0")/.."
 folder=.clients/debian
 raft=go.etcd.io/raft/v3@v3.7.0
+java=25
 
 has() {
   case $1 in
@@ -27,7 +27,8 @@ has() {
     haproxy | nginx) PATH=$PATH:$folder/usr/sbin LD_LIBRARY_PATH=$(echo $folder/usr/lib/*-linux-*) "$1" -v ;;
     postgresql) ls /usr/lib/postgresql/*/bin/initdb ;;
     helm) command -v helm || .clients/helm/bin/helm version ;;
-    java) command -v javac && command -v mvn ;;
+    # Maven compiles nothing, so its own Java does not matter.
+    java) (PATH=$PWD/.clients/java/bin:$PATH && javac --release $java --version && command -v java && command -v mvn) ;;
     chromium) command -v chromium ;;
     nss) command -v certutil && command -v pk12util ;;
     spin) PATH=$folder/usr/bin:$PATH spin -V | grep '^Spin Version' ;;
@@ -35,6 +36,7 @@ has() {
     etcd-*) [ -x ".reference/${1#etcd-}/etcdutl" ] ;;
     benchmark) [ -x .reference/benchmark/benchmark ] ;;
     raft-scenarios) [ -d .reference/raft-scenarios ] ;;
+    release) .venv/bin/python -c 'from tools.releases import PREVIOUS, find_etcd; assert find_etcd(PREVIOUS)' ;;
   esac
 } >/dev/null 2>&1
 
@@ -50,20 +52,25 @@ get() {
       install postgresql-common || return
       sed -i 's/^#\?create_main_cluster.*/create_main_cluster = false/' /etc/postgresql-common/createcluster.conf
       install postgresql ;;
-    helm)
-      command -v micromamba >/dev/null && micromamba create --quiet --yes --prefix "$PWD/.clients/helm" \
-        --override-channels --channel conda-forge --no-deps kubernetes-helm=4 ;;
-    java) install default-jdk-headless maven ;;
+    helm) from_conda_forge helm --no-deps kubernetes-helm=4 ;;
+    # Debian 12 has only Java 17.
+    java) from_conda_forge java openjdk=$java maven || echo "the tests need Java $java or newer, and Maven" ;;
     chromium) install chromium ;;
     # They give Chromium its certificates.
     nss) install libnss3-tools ;;
     etcd-*) tools/build_etcd.sh "${1#etcd-}" ;;
     benchmark) tools/build_benchmark.sh ;;
+    release) .venv/bin/python -m tools.releases previous ;;
     raft-scenarios)
       command -v go >/dev/null && go mod download $raft && mkdir -p .reference &&
         cp -rT --no-preserve=mode "$(go env GOMODCACHE)/$raft" .reference/raft-scenarios.new &&
         mv .reference/raft-scenarios.new .reference/raft-scenarios ;;
   esac
+}
+
+from_conda_forge() {
+  command -v micromamba >/dev/null &&
+    micromamba create --quiet --yes --prefix "$PWD/.clients/$1" --override-channels --channel conda-forge "${@:2}"
 }
 
 # An ordinary user cannot update the lists of packages, but can download with those that are there.
@@ -96,17 +103,18 @@ provide() {
   done
 }
 
-if [ "${1:-}" = quick ]; then
-  provide etcd34
-elif [ "${1:-}" = proxies ]; then
-  provide haproxy nginx
-elif [ "${1:-}" = helm ] || [ "${1:-}" = spin ]; then
-  provide "$1"
-elif [ "${1:-}" = faults ]; then
-  provide etcd-3.5.37 etcd-3.7.5 postgresql java
-else
-  # Go compiles while apt waits for the network and the disk.
-  provide etcd-3.5.37 etcd-3.6.18 etcd-3.7.5 benchmark raft-scenarios &
-  provide etcd34 prometheus vipmanager haproxy nginx postgresql chromium nss node helm
-  wait
-fi
+built=() fetched=()
+for name in "$@"; do
+  case $name in
+    quick) fetched+=(etcd34) ;;
+    rest)
+      built+=(etcd-3.5.37 etcd-3.6.18 etcd-3.7.5 raft-scenarios)
+      fetched+=(etcd34 prometheus vipmanager haproxy nginx postgresql chromium nss node helm release) ;;
+    etcd-* | benchmark | raft-scenarios) built+=("$name") ;;
+    *) fetched+=("$name") ;;
+  esac
+done
+# Go compiles while apt waits for the network and the disk.
+provide "${built[@]}" &
+provide "${fetched[@]}"
+wait

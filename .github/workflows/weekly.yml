@@ -1,4 +1,4 @@
-# The runs that are too long for each change. The Makefile says what each does.
+# The runs that are too long for each change. The Makefile and tools/gate_steps.py say what each does.
 name: Weekly
 
 on:
@@ -16,8 +16,9 @@ jobs:
       fail-fast: false
       matrix:
         # Not `attacks` and `bench`: they measure times, and need a machine of their own.
-        target: [sim, crash, campaign, client-campaign, backup-model, rescue-model, round-trip, v2-compare, proxy-compare,
-                 damage, damage-cluster, deploy-test, soak, test, test-lowest]
+        target: [sim, v2-compare, proxy-compare, deploy-test, test, test-lowest, step ARGS=crash, step ARGS=campaign,
+                 step ARGS=busy-catch-up, step ARGS=client-campaign, step ARGS=backup-model, step ARGS=rescue-model,
+                 step ARGS=round-trip, step ARGS=damage, step ARGS=damage-cluster, step ARGS=soak]
     runs-on: ubuntu-24.04
     timeout-minutes: 360
     container:  # as in ci.yml
@@ -27,14 +28,14 @@ jobs:
       - uses: actions/checkout@v7
         with:
           persist-credentials: false
-          # make campaign installs an earlier release from the history.
+          # The campaign installs an earlier release from the history.
           fetch-depth: 0
       - if: matrix.target == 'deploy-test'
         uses: mamba-org/setup-micromamba@v3
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
-      - if: matrix.target == 'soak' || endsWith(matrix.target, 'campaign') || matrix.target == 'deploy-test'
+      - if: startsWith(matrix.target, 'step') || matrix.target == 'deploy-test'
         uses: actions/setup-go@v7
         with:
           go-version: "1.27"

@@ -2,7 +2,7 @@
 
 It invents nothing, names all that it lacks, keeps what the files prove, and calls no intact value corrupt.
 
-ETCDKIT_RESCUE_SEEDS is the number of seeds (`make rescue-model`). Each history is damaged in several ways.
+ETCDKIT_RESCUE_SEEDS is the number of seeds (`make step ARGS=rescue-model`). Each history is damaged in several ways.
 """
 
 import os

@@ -51,7 +51,7 @@ def main():
         upstream = Release(go_etcd(UPSTREAM), UPSTREAM)
         candidate = find_release(options.candidate or ours_binary("etcd").parent)
         scenarios = prepare_scenarios(names)
-    except (ValueError, RuntimeError, pytest.skip.Exception) as error:
+    except (ValueError, RuntimeError, pytest.skip.Exception, pytest.fail.Exception) as error:
         parser.error(str(error))
     return compare_all(scenarios, upstream, candidate, options.jobs, title="upstream")
 

@@ -20,7 +20,7 @@ from tests.compare.cluster import LEADER
 from tests.programs.driver import running_driver
 from tests.programs.timing import PAUSE_SECONDS, in_background, measure_outage, measure_wait
 from tests.support.environments import java_environment
-from tests.support.machine import build_go_program, need_program
+from tests.support.machine import build_go_program, need_java
 from tests.support.patience import until
 
 # The libraries renew after a third of it, so a lease can survive each fault.
@@ -34,8 +34,7 @@ RECIPES = {"unlock": "lock", "campaign": "election", "resign": "election"}
 
 
 def prepare_jetcd():
-    for name in ("java", "javac", "mvn"):
-        need_program(name)
+    need_java()
     class_path = java_environment("jetcd", PROGRAMS / "jetcd.pom.xml", PROGRAMS / "DrivenJetcd.java")
     saving_cpu = ["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"]
     return partial(running_library, ["java", *saving_cpu, "-cp", class_path, "DrivenJetcd"], {})

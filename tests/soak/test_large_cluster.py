@@ -1,4 +1,4 @@
-"""`make large-cluster`: the leader of three members keeps its role through all routine work on a store of 16 GB.
+"""The leader of three members keeps its role through all routine work on a store of ETCDKIT_LARGE_CLUSTER_GB.
 
 The store is smaller if the disk has no room for five of them. The members share the machine's memory.
 """
@@ -22,7 +22,8 @@ from tests.support.harness_cluster import start_etcd_cluster
 from tests.support.ours import ours_binary
 from tests.support.patience import wait_until
 
-pytestmark = pytest.mark.skipif(not os.environ.get("ETCDKIT_LARGE_CLUSTER"), reason="`make large-cluster` runs it")
+STORE_BYTES = float(os.environ.get("ETCDKIT_LARGE_CLUSTER_GB") or 0) * 1e9
+pytestmark = pytest.mark.skipif(not STORE_BYTES, reason="`make step ARGS=large-cluster` runs it")
 
 FLAGS = [f"--quota-backend-bytes={QUOTA_BYTES}"]
 # Three stores, a corrupt one, and the room that a leader leaves when it keeps its log on disk.
@@ -128,8 +129,8 @@ class Routine:
 @pytest.mark.timeout(2 * STEP_SECONDS_MAX)
 def test_the_leader_keeps_its_role(tmp_path):
     scale = LARGEST_SCALES[0]
-    share = min(1, shutil.disk_usage(tmp_path).free / (STORES_ON_DISK * GROWTH * scale.store_bytes))
-    scale = dataclasses.replace(scale, pods=int(share * scale.pods))
+    store_bytes = min(STORE_BYTES, shutil.disk_usage(tmp_path).free / (STORES_ON_DISK * GROWTH))
+    scale = dataclasses.replace(scale, pods=int(scale.pods * store_bytes / scale.store_bytes))
     with start_etcd_cluster(tmp_path, 1, binaries=[ours_binary("etcd")], flags=FLAGS) as cluster:
         with BlockingChannel(cluster.members[0].endpoint) as channel:
             load(channel, scale)

@@ -1,4 +1,4 @@
-"""`make slow-store`: no fixed timeout fails on a store that takes minutes to read.
+"""No fixed timeout fails on a store that takes minutes to read.
 
 A small store on a throttled disk stands for a large one. All programs have their shipped timeouts.
 """
@@ -24,7 +24,7 @@ from tests.support.patience import wait_until
 from tests.support.small_disk import MIB
 
 pytestmark = [
-    pytest.mark.skipif(not os.environ.get("ETCDKIT_SLOW_STORE"), reason="`make slow-store` runs it, as root"),
+    pytest.mark.skipif(not os.environ.get("ETCDKIT_SLOW_STORE"), reason="`make step ARGS=slow-store` runs it"),
     pytest.mark.timeout(1500),
 ]
 

@@ -35,7 +35,7 @@ pytestmark = [pytest.mark.slow(order=1), pytest.mark.full]
 MINUTES = float(os.environ.get("ETCDKIT_SOAK_MINUTES") or 3)
 HAS_THE_MACHINE = "ETCDKIT_SOAK_MINUTES" in os.environ
 FORM = os.environ.get("ETCDKIT_SOAK_FORM") or "ours"
-SEED = int(os.environ.get("ETCDKIT_SOAK_SEED") or 1)
+SEED = int(os.environ.get("ETCDKIT_SOAK_SEED") or (os.getpid() if HAS_THE_MACHINE else 1))
 # In each wave the store grows to the peak, and shrinks again.
 WAVES = max(3, int(MINUTES / 10)) if MINUTES >= 10 else 2
 PEAK_BYTES = int(min(500, 25 * MINUTES) * usage.MB)

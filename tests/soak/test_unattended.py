@@ -30,7 +30,7 @@ from tests.support.small_disk import MIB
 pytestmark = [pytest.mark.slow(order=1), pytest.mark.full]
 
 MINUTES = float(os.environ.get("ETCDKIT_SOAK_MINUTES") or 2)
-SEED = int(os.environ.get("ETCDKIT_SOAK_SEED") or 1)
+SEED = int(os.environ.get("ETCDKIT_SOAK_SEED") or (os.getpid() if "ETCDKIT_SOAK_MINUTES" in os.environ else 1))
 UPSTREAM = os.environ.get("ETCDKIT_SOAK_UPSTREAM")
 QUOTA_BYTES = 32 * MIB
 # Upstream needs this much for its first two WAL segments.
@@ -100,6 +100,7 @@ class Unattended:
             print(limits.describe_memory(member))
         assert not limits.find_violations(members)
         self._counts["compactions"] = sum(member.count("compacting, because") for member in members)
+        assert self._counts["compactions"] and self._counts["kills"], "the run was too short to show anything"
         self._say("passed: " + ", ".join(f"{number} {kind}" for kind, number in sorted(self._counts.items())))
 
     async def _vary_load(self):

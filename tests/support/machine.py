@@ -50,6 +50,13 @@ def need_compiler() -> None:
         lack("compiler", "there is no C compiler (`make dev` names its packages)")
 
 
+def need_java() -> None:
+    """Skip the test without Maven and a recent JDK. Those of tools/clients.sh come first on the PATH from now on."""
+    os.environ["PATH"] = f"{REPOSITORY / '.clients/java/bin'}{os.pathsep}{os.environ['PATH']}"
+    if not (all(map(shutil.which, ("java", "javac", "mvn"))) and succeeds(["javac", "--release=25", "--version"])):
+        lack("java", "it needs Java 25 or newer, and Maven (`tools/clients.sh java` installs them with micromamba)")
+
+
 def need_binding() -> None:
     """Skip the test if the binding to libnghttp2 is not built, so that members run on h2."""
     if fault := find_binding_fault():
@@ -103,5 +110,5 @@ def has_namespaces() -> bool:
 
 def released_etcd(version: str = releases.PREVIOUS) -> Path:
     """Return the `etcd` of an earlier etcdkit release, or skip the test."""
-    reason = f"it is not installed: `python -m tools.releases {version}` does that"
-    return releases.find_etcd(version) or lack(f"etcdkit-{version}", reason)
+    reason = f"etcdkit {version} is not installed: `python -m tools.releases {version}` does that"
+    return releases.find_etcd(version) or lack("release", reason)

@@ -5,6 +5,7 @@ Rules
   * `unit` also leaves out those marked `medium`. It keeps all tests of a file that the command line names.
   * Without `--full`, the rest leaves out those marked `full`, and runs every third case of those marked `sample`.
   * The rest also takes the tests that the last quick run skipped, because more programs are set up for it.
+  * `--beside-gate` leaves out the files that have their own step in the release gate.
   * A marker with `cases` holds only for the cases with these IDs.
   * Files with a marker start first, the lowest `order` before the others, so that no long file is left for the end.
   * Without `--part`, pytest runs what it is given.
@@ -17,16 +18,20 @@ from pathlib import Path
 
 import pytest
 
+from tools.gate_steps import STEPS
+
 SKIPPED = "etcdkit/skipped"  # key in pytest's cache
 FILES_SHOWN = 30
 SAMPLE_STEP = 3
 DEFAULT_ORDER = 100
+FILES_OF_STEPS = {file for step in STEPS.values() for file in step.files.split()}
 WHOLE_FILE_IS_SLOW = re.compile(r"^pytestmark = \[?\s*pytest\.mark\.slow(\(order=\d+\))?[,\n]", re.MULTILINE)
 
 
 def add_option(parser: pytest.Parser) -> None:
     parser.addoption("--part", choices=("unit", "quick", "rest"), help="only a part of the tests: see tests/README.md")
     parser.addoption("--full", action="store_true", help="with --part=rest: also what only the release gate runs")
+    parser.addoption("--beside-gate", action="store_true", help="with --part: without the files of other gate steps")
 
 
 def covers(entry: str, test: str) -> bool:
@@ -58,10 +63,12 @@ class Part:
         """Do not import files that have no test of this part: each process would pay for it."""
         if not collection_path.match("test_*.py"):
             return None
+        path = collection_path.relative_to(self._config.rootpath).as_posix()
+        if path in FILES_OF_STEPS and self._config.getoption("beside_gate"):
+            return True
         text = collection_path.read_text(encoding="utf-8")
         if not self._is_rest:
             return True if WHOLE_FILE_IS_SLOW.search(text) else None
-        path = collection_path.relative_to(self._config.rootpath).as_posix()
         was_skipped = any(covers(file_of(entry), path) for entry in self._skipped_before)
         return None if was_skipped or "mark.slow" in text else True
 

@@ -3,7 +3,7 @@
 import re
 
 from tools.compiled import REPOSITORY
-from tools.gate import STEPS
+from tools.gate_steps import STEPS
 
 
 def test_no_package_and_no_step_of_the_gate_is_left_out():

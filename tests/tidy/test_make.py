@@ -7,7 +7,7 @@ import subprocess
 import yaml
 
 from tools.compiled import REPOSITORY
-from tools.gate import STEPS
+from tools.gate_steps import STEPS
 
 
 def make(*words: str) -> list[str]:
@@ -50,4 +50,4 @@ def test_the_hooks_of_git_run_what_make_check_runs() -> None:
 
 def test_the_gate_names_targets_that_exist():
     targets = {line.split()[1] for line in make("help-all") if line.startswith("make")}
-    assert {arguments.split()[0] for arguments in STEPS.values()} - targets == set()
+    assert {step.command.split()[1] for step in STEPS.values() if step.command.startswith("make ")} - targets == set()

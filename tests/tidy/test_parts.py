@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from tools.compiled import REPOSITORY
-from tools.gate import STEPS
+from tools.gate_steps import STEPS
 
 pytestmark = pytest.mark.slow
 
@@ -41,6 +41,7 @@ import os, pytest
 if "HAS_GO" not in os.environ: pytest.skip(allow_module_level=True)
 def test_c(): pass
 """,
+    STEPS["crash"].files: "def test_own_step(): pass",
     "conftest.py": """
 from parts import Part, add_option
 def pytest_addoption(parser): add_option(parser)
@@ -56,12 +57,15 @@ def test_the_rest_runs_what_is_slow_and_what_was_skipped(tmp_path: Path) -> None
 
     def passed(*words: str, **variables: str) -> list[str]:
         command = [sys.executable, "-m", "pytest", "-q", "-rp", "-p", "xdist", *words]
-        variables |= {"PYTHONPATH": f"{tmp_path}:{REPOSITORY}/tests/support", "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
+        variables |= {
+            "PYTHONPATH": f"{tmp_path}:{REPOSITORY}/tests/support:{REPOSITORY}",
+            "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1",
+        }
         printed = subprocess.check_output(command, cwd=tmp_path, env={"PATH": os.defpath} | variables, text=True)
         return re.findall(r"^PASSED .*::test_(.*)", printed, re.MULTILINE)
 
-    assert passed("--part=quick", "--numprocesses=1") == ["b", "size[small]"]
-    assert passed("--part=unit", HAS_GO="1") == ["size[small]", "go", "c"]
+    assert passed("--part=quick", "--numprocesses=1", "--beside-gate") == ["b", "size[small]"]
+    assert passed("--part=unit", HAS_GO="1") == ["own_step", "size[small]", "go", "c"]
     assert passed("--part=unit", "tests/test_b.py") == ["b"]
     last = ["size[large]", "go", "c"]
     assert passed("--part=rest", HAS_GO="1") == ["z", "slow[1]", "slow[4]", *last]
@@ -75,7 +79,7 @@ def test_the_marker_slow_stands_in_the_file_of_its_test() -> None:
 
 
 def test_the_gate_runs_what_the_rest_leaves_out() -> None:
-    assert "test-rest ARGS=--full" in STEPS.values()
+    assert "--full" in STEPS["test-rest"].command
     for path in (REPOSITORY / "tests").rglob("test_*.py"):
         text = path.read_text()
         assert "mark.slow" in text or not re.search(r"mark\.(full|sample)\b", text), path

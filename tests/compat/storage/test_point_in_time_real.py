@@ -33,7 +33,7 @@ from tests.support.reference import reference_binary
 
 pytestmark = pytest.mark.slow(order=4)
 
-# `make round-trip` sets it: all numbers, instead of a third of the writes and a fifth of the restores.
+# `make step ARGS=round-trip` sets it: all numbers, instead of a third of the writes and a fifth of the restores.
 IS_COMPLETE: Final = bool(os.environ.get("ETCDKIT_POINT_IN_TIME"))
 WRITES: Final = 10_000 if IS_COMPLETE else 3_000
 INCREMENTS: Final = 5

@@ -4,7 +4,7 @@
     export     `etcdutl export-data-dir` writes one for a 3.5
     migrate    `etcdutl migrate` turns the database into that of 3.6, and back
 
-`make round-trip` does it with 100,000 keys and 20 kills of each conversion.
+`make step ARGS=round-trip` does it with 100,000 keys and 20 kills of each conversion.
 """
 
 import os

@@ -1,6 +1,7 @@
 """Both servers give the same answers in each state, except for the list in differences.py.
 
-`make unhealthy` sets ETCDKIT_ALL_STATES. ETCDKIT_CANDIDATE names the `bin` directory of another build to examine.
+`make step ARGS=unhealthy` sets ETCDKIT_ALL_STATES. ETCDKIT_CANDIDATE names the `bin` directory of another build to
+examine.
 """
 
 import asyncio

@@ -1,8 +1,8 @@
 """Archives against a model: random writes, changes of access, reused lease ids, compactions, crashes, full disks.
 
 The cluster is also restored, and loses its data. Every restore gives the keys, users and roles that the cluster had at
-that revision, or is refused; and the last good archive of each history stays. `make backup-model` runs 200 seeds.
-A seed fixes the steps, but not how they overlap with the archiver.
+that revision, or is refused; and the last good archive of each history stays. `make step ARGS=backup-model` runs 200
+seeds. A seed fixes the steps, but not how they overlap with the archiver.
 """
 
 import os

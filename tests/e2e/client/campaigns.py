@@ -9,7 +9,9 @@ from tests.support.machine import go_etcd
 from tests.support.patience import PATIENCE_SECONDS
 from tests.support.reference import reference_binary
 
+# As a step of the gate, a campaign has a core to itself, so it also checks how long things take.
 IS_LONG: Final = "ETCDKIT_CLIENT_ROUNDS" in os.environ
+HAS_ALL_SETTINGS: Final = bool(os.environ.get("ETCDKIT_ALL_SETTINGS"))
 
 # Between two rounds of a worker: it bounds the load.
 REST_SECONDS: Final = 0.1

@@ -14,7 +14,7 @@ nginx; those that know only one member, and those that check the results, always
     waiters        go on within GO_ON_SECONDS of each fault, while it lasts; after a restore, plain watches raise
     cost           a job needs no login, and few log entries, with 1 and with 40 workers
 
-`make client-campaign` troubles them more often, with more versions of Go's etcd.
+`make step ARGS=client-campaign` troubles them more often, with more versions of Go's etcd.
 """
 
 import asyncio
@@ -37,7 +37,7 @@ import pytest
 from etcdkit import AsyncClient, Client, EtcdError, LeaseNotFound, Restored, put
 from etcdkit.testing import EtcdCluster, EtcdServer
 from etcdkit.throwaway.member import describe
-from tests.e2e.client.campaigns import IS_LONG, REST_SECONDS, find_executable, find_leader, surely
+from tests.e2e.client.campaigns import HAS_ALL_SETTINGS, IS_LONG, REST_SECONDS, find_executable, find_leader, surely
 from tests.support.client_halves import block, done
 from tests.support.hosts.load_balancers import running_balancer
 from tests.support.ours import ours_binary
@@ -409,8 +409,8 @@ LONG: Final = (
     "real plain direct",
     "real secured direct",
 )
-# The long campaign runs each setting on both HTTP/2 implementations of the client, the short one on one of them.
-RUNS: Final = list(product(LONG, ("nghttp2", "h2")) if IS_LONG else SHORT.items())
+# Each of LONG runs on both HTTP/2 implementations of the client, and each of SHORT on one of them.
+RUNS: Final = list(product(LONG, ("nghttp2", "h2")) if HAS_ALL_SETTINGS else SHORT.items())
 
 
 @pytest.mark.full(cases=["ours plain direct-h2", "ours plain haproxy-nghttp2", "3.5.37 secured direct-h2"])
@@ -462,7 +462,7 @@ def test_promises_hold_while_members_fail(setting, http2, tmp_path):
 
 
 @pytest.mark.parametrize("workers", [1, 40])
-@pytest.mark.parametrize("program", ["ours", "3.5.37", *(["3.7.5"] if IS_LONG else [])])
+@pytest.mark.parametrize("program", ["ours", "3.5.37", *(["3.7.5"] if HAS_ALL_SETTINGS else [])])
 def test_the_cost_of_a_job_does_not_grow_with_the_workers(program, workers):
     """Each worker has a client of its own, as a process has."""
     jobs, taken = 20, []

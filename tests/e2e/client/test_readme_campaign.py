@@ -1,7 +1,7 @@
 """Three instances of the README's service, word for word, meet bad jobs, outages, a full store and rolling restarts.
 
-No instance ends by itself, no job is finished twice, and no sound job fails. `make client-campaign` has 20 rolling
-restarts, and outages that are longer than a job's lease.
+No instance ends by itself, no job is finished twice, and no sound job fails. `make step ARGS=client-campaign` has 20
+rolling restarts, and outages that are longer than a job's lease.
 """
 
 import re
@@ -22,7 +22,7 @@ import pytest
 from etcdkit import Client, EtcdError
 from etcdkit.client.queues.format import JOB_NAME, decode, name_of
 from etcdkit.testing import EtcdCluster
-from tests.e2e.client.campaigns import IS_LONG, find_executable, find_leader, surely
+from tests.e2e.client.campaigns import HAS_ALL_SETTINGS, IS_LONG, find_executable, find_leader, surely
 from tests.support.faults.alarms import raise_space_alarm
 from tests.support.harness import clean_environment
 from tests.support.manual.readme import example
@@ -30,7 +30,7 @@ from tests.support.patience import PATIENCE_SECONDS, wait_until
 
 pytestmark = [pytest.mark.slow(order=4), pytest.mark.skipif(sys.platform != "linux", reason="reads /proc")]
 
-ROLLING_RESTARTS: Final = 20 if IS_LONG else 1
+ROLLING_RESTARTS: Final = 20 if HAS_ALL_SETTINGS else 1
 FAULT_SECONDS: Final = 12.0 if IS_LONG else 2.0
 PUT_PAUSE_SECONDS: Final = 0.05
 # The service prints `job.text`, which raises for it.
@@ -122,7 +122,7 @@ def wait_for_work(client, instances):
     )
 
 
-@pytest.mark.parametrize("program", ["ours", *(["3.5.37", "3.7.5"] if IS_LONG else [])])
+@pytest.mark.parametrize("program", ["ours", *(["3.5.37", "3.7.5"] if HAS_ALL_SETTINGS else [])])
 @pytest.mark.timeout(1800)
 def test_the_service_of_the_readme_keeps_running(program, tmp_path):
     stopping, threads = threading.Event(), ThreadPoolExecutor()

@@ -4,7 +4,7 @@
     queue      each job is finished exactly once
     election   no write of a deposed leader is accepted
 
-`make client-campaign` runs it for 200 due times.
+`make step ARGS=client-campaign` runs it for 200 due times.
 """
 
 import json
@@ -23,7 +23,7 @@ import pytest
 
 from etcdkit import Client, EtcdError, put
 from etcdkit.testing import EtcdCluster
-from tests.e2e.client.campaigns import IS_LONG, find_executable, find_leader, surely
+from tests.e2e.client.campaigns import HAS_ALL_SETTINGS, IS_LONG, find_executable, find_leader, surely
 from tests.support.patience import PATIENCE_SECONDS, wait_until
 
 pytestmark = pytest.mark.slow(order=4)
@@ -127,7 +127,7 @@ def reaches_quorum(answers, due):
     return first >= 0 and last < len(answers) and all(b - a < ANSWER_GAP_SECONDS_MAX for a, b in pairwise(near))
 
 
-@pytest.mark.parametrize("program", ["ours", *(["3.5.37", "3.7.5"] if IS_LONG else [])])
+@pytest.mark.parametrize("program", ["ours", *(["3.5.37", "3.7.5"] if HAS_ALL_SETTINGS else [])])
 @pytest.mark.timeout(900)
 def test_each_due_time_is_finished_once_while_instances_and_members_fail(program, tmp_path):
     faults = ["pause instance", "kill member", "kill instance", "cut quorum", "pause member", "cut member"]

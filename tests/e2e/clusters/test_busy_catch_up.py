@@ -1,6 +1,6 @@
 """A follower catches up from a snapshot of 130 MB, under writes, while other processes keep all cores busy.
 
-It may be slow, but it must not start over. Part of `make campaign`; ETCDKIT_RIVALS sets the busy processes per core.
+It may be slow, but it must not start over. ETCDKIT_RIVALS sets the busy processes per core.
 """
 
 import os
@@ -15,7 +15,7 @@ from tests.support.harness_cluster import start_etcd_cluster
 from tests.support.ours import ours_binary
 from tests.support.patience import wait_until
 
-RIVALS_PER_CORE = int(os.environ.get("ETCDKIT_RIVALS", "10"))
+RIVALS_PER_CORE = int(os.environ.get("ETCDKIT_RIVALS", "0"))
 KEYS, VALUE_BYTES = 1300, 100_000
 # The log is so short that the follower needs another snapshot unless the leader keeps entries for it.
 SHORT_LOG = ("--snapshot-count=20", "--experimental-snapshot-catchup-entries=10")
@@ -33,7 +33,7 @@ def busy_cores():
         yield
 
 
-@pytest.mark.skipif("ETCDKIT_CLUSTER_ROUNDS" not in os.environ, reason="it takes all cores: `make campaign` runs it")
+@pytest.mark.skipif(not RIVALS_PER_CORE, reason="it takes all cores: `make step ARGS=busy-catch-up` runs it")
 def test_a_starved_follower_needs_only_one_snapshot(tmp_path):
     ours = [ours_binary("etcd")] * 3
     with start_etcd_cluster(tmp_path, 3, binaries=ours, flags=SHORT_LOG + NO_ELECTIONS) as cluster:

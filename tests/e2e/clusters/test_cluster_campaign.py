@@ -3,7 +3,7 @@
 No acknowledged write is lost, the history is linearizable, watches are complete, all members hold the same in the end.
 No put is applied twice.
 
-ETCDKIT_CLUSTER_ROUNDS sets the rounds (10 in `make test`); a failure names the seed.
+ETCDKIT_CLUSTER_ROUNDS sets the rounds. Each kind of trouble occurs before any is repeated. A failure names the seed.
 """
 
 import asyncio
@@ -11,6 +11,7 @@ import os
 import random
 from collections.abc import Awaitable, Callable, Sequence
 from contextlib import AbstractAsyncContextManager, nullcontext, suppress
+from itertools import chain, islice
 from pathlib import Path
 
 import pytest
@@ -26,7 +27,8 @@ from tests.support.patience import PATIENCE_SECONDS
 pytestmark = pytest.mark.slow(order=4)
 
 IS_LONG = "ETCDKIT_CLUSTER_ROUNDS" in os.environ
-ROUNDS = int(os.environ.get("ETCDKIT_CLUSTER_ROUNDS", "10"))
+ROUNDS = int(os.environ.get("ETCDKIT_CLUSTER_ROUNDS", "7"))
+MIXED_ROUNDS = max(3, ROUNDS // 3)
 CLIENTS_PER_MEMBER = 2
 # Frequent snapshots and a short log: whoever was away comes back by a snapshot as often as by the log.
 FLAGS = ("--snapshot-count=200", "--experimental-snapshot-catchup-entries=100")
@@ -143,7 +145,7 @@ def test_a_mixed_cluster_is_linearizable_when_its_leader_fails(tmp_path: Path, l
     """Our leader counts the follower that asks for a read as a witness, also if that is one of Go's."""
     others = dict.fromkeys([1, 2] if leads == "ours" else [0], go_etcd(version) / "etcd")
     board = running_board(tmp_path, 3, f"--behave-as={version[:3]}", others=others)
-    asyncio.run(_campaign(board, [_fail_the_first_as_leader], ROUNDS // 3, random.Random(ROUNDS)))
+    asyncio.run(_campaign(board, [_fail_the_first_as_leader], MIXED_ROUNDS, random.Random(ROUNDS)))
 
 
 @pytest.mark.parametrize("leads", ["ours", "release"])
@@ -151,7 +153,7 @@ def test_a_mixed_cluster_is_linearizable_when_its_leader_fails(tmp_path: Path, l
 def test_a_cluster_with_the_previous_release_is_linearizable_when_its_leader_fails(tmp_path: Path, leads: str) -> None:
     others = dict.fromkeys([1, 2] if leads == "ours" else [0], released_etcd())
     board = running_board(tmp_path, 3, others=others)
-    asyncio.run(_campaign(board, [_fail_the_first_as_leader], ROUNDS // 3, random.Random(ROUNDS)))
+    asyncio.run(_campaign(board, [_fail_the_first_as_leader], MIXED_ROUNDS, random.Random(ROUNDS)))
 
 
 async def _campaign(
@@ -162,9 +164,10 @@ async def _campaign(
         watching = asyncio.ensure_future(clients.watch())
         asking = asyncio.ensure_future(clients.run(CLIENTS_PER_MEMBER))
         try:
-            for _ in range(rounds):
+            shuffled = chain.from_iterable(rng.sample(troubles, len(troubles)) for _ in range(rounds))
+            for trouble in islice(shuffled, rounds):
                 async with asyncio.timeout(PATIENCE_SECONDS):
-                    await rng.choice(troubles)(board, clients, rng)
+                    await trouble(board, clients, rng)
                     await clients.wait_done(rng.randrange(50, 150))
                 board.check_alive()
             await board.wait_serving()

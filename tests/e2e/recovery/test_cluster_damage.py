@@ -1,8 +1,8 @@
 """Random damage to one or two stores of a cluster under load, with TLS and a password, and kills during the repair.
 
 A member that has exited is started again, as by systemd. After a trial with two victims, their copies are accepted,
-because they have no witness. `make damage-cluster` runs 200 trials on one cluster. A trial's number is its seed;
-ETCDKIT_DAMAGE_FIRST sets the first one.
+because they have no witness. `make step ARGS=damage-cluster` runs 200 trials on one cluster. A trial's number is its
+seed; ETCDKIT_DAMAGE_FIRST sets the first one.
 """
 
 import itertools
@@ -47,6 +47,10 @@ def change_value(rng, content, copies):
     content[:] = content.replace(b"value of first/", b"value of First/")
 
 
+# Trials take these and the kill points in turn, so that a short run has each. None deletes the store.
+DAMAGES = [change_value, flip_bit, None, overwrite_sector, swap_pages, change_value, shorten]
+
+
 class Unit:
     """Starts a member whenever it has exited."""
 
@@ -88,12 +92,11 @@ def writing(cluster, seed, acknowledged):
         writer.result()
 
 
-def damage(rng, member):
+def damage(rng, member, kind):
     """A running member is killed afterwards: it may never read the damaged page."""
     if rng.random() < 0.5:
         member.kill()
     forget_history(member)
-    kind = rng.choice([flip_bit, overwrite_sector, swap_pages, shorten, change_value, change_value, None])
     if kind is None:
         store_of(member).unlink()
     else:
@@ -122,9 +125,9 @@ def run_trial(seed, cluster, units, acknowledged):
 
     with writing(cluster, seed, acknowledged):
         victims = rng.sample(units, rng.choice([1, 2]))
-        for unit in victims:
-            damage(rng, unit.member)
-        if point := rng.choice(KILL_POINTS):
+        for unit, kind in zip(victims, [DAMAGES[seed % len(DAMAGES)], rng.choice(DAMAGES)], strict=False):
+            damage(rng, unit.member, kind)
+        if point := KILL_POINTS[seed % len(KILL_POINTS)]:
             wait_until(lambda: are_ready() or victims[0].has_logged(point), describe, pause_seconds=0.005)
             if victims[0].has_logged(point):
                 rng.choice([victims[0], *units]).member.kill()  # maybe the donor

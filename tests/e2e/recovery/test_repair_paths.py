@@ -1,6 +1,6 @@
 """Paths of the repair model on real members: after each start, they settle in a state that the model allows.
 
-A path's number is its seed. `make repair-model` replays more of them.
+A path's number is its seed. `make step ARGS=repair-model` replays more of them.
 """
 
 import json

@@ -1,7 +1,8 @@
 """Random damage to the store of a stopped or running member: every answer is right, or the member exits with advice.
 
-`make damage` runs 1,000 trials. A trial's number is its seed; ETCDKIT_DAMAGE_FIRST sets the first one. The layout of
-pages depends on timing, so a failed trial keeps its directory. Requests use the JSON gateway, so nothing retries them.
+`make step ARGS=damage` runs 1,000 trials. A trial's number is its seed; ETCDKIT_DAMAGE_FIRST sets the first one. The
+layout of pages depends on timing, so a failed trial keeps its directory. Requests use the JSON gateway, so nothing
+retries them.
 """
 
 import base64

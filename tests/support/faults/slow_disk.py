@@ -1,6 +1,6 @@
 """Members whose disk is slow: a library that is loaded before all others makes each sync take longer.
 
-`make crash SYNC_MS=30` and `make campaign SYNC_MS=30` set ETCDKIT_SYNC_MS; without it nothing is slowed.
+`make step ARGS="crash ETCDKIT_SYNC_MS=30"` slows that step, and likewise `campaign`; without it nothing is slowed.
 """
 
 import os

@@ -1,4 +1,4 @@
-"""The decisions of self-repair in every state of a small cluster. `make repair-model` allows more faults among five."""
+"""The decisions of self-repair in every state of a small cluster. The long gate allows more faults among five."""
 
 import os
 from pathlib import Path
