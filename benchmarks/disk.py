@@ -22,6 +22,7 @@ from benchmarks.member_urls import read_page
 from benchmarks.process import BenchError
 from benchmarks.scenario import CHECK_SECONDS_MAX, Row, Sample, Workbench, asking, revision_of
 from benchmarks.secured import with_client_certificates
+from benchmarks.values import draw_value
 from benchmarks.volumes import Written, counted_volume, read_written, write_back
 from etcdkit.base.errors import EtcdError
 from etcdkit.pb import rpc_pb2
@@ -159,7 +160,7 @@ class CountedCluster:
             for number in numbers[at : at + PUTS_PER_TXN]:
                 put = request.success.add().request_put
                 put.key = b"/registry/objects/%d" % number
-                put.value = b"x" * self._random.choice(VALUE_BYTES)
+                put.value = draw_value(self._random, self._random.choice(VALUE_BYTES))
             yield request.SerializeToString()
 
     def _compact(self) -> None:

@@ -13,6 +13,7 @@ from urllib.request import urlopen
 
 from benchmarks.member import Contender, Member, running_member
 from benchmarks.process import BenchError, clean_environment
+from benchmarks.values import fixed_value
 from etcdkit import Client, put
 
 FOLDERS: Final = 1000
@@ -21,6 +22,7 @@ ORDERS: Final = 20_000
 RANDOM_KEYS: Final = 60_000
 LARGE_VALUES: Final = 200
 LARGE_BYTES: Final = 800_000
+SMALL_VALUE: Final = fixed_value(20)
 LS_READS_MAX: Final = 20
 EXPORT_READS_MAX: Final = 100
 GROWTH_MIB_MAX: Final = 128
@@ -61,7 +63,7 @@ def measure_command(member: Member, *words: str) -> MemberCost:
 
 
 def put_small(client: Client, keys: Iterable[str]) -> None:
-    puts = [put(key, bytes(20)) for key in keys]
+    puts = [put(key, SMALL_VALUE) for key in keys]
     for at in range(0, len(puts), 100):
         client.txn().then(*puts[at : at + 100]).commit()
 
@@ -83,7 +85,7 @@ def measure_shapes(folder: Path) -> list[tuple[str, float, float]]:
 
         put_small(client, (f"/registry/roles/{number // 10:02}/{number:03}" for number in range(510)))
         for number in range(LARGE_VALUES):
-            client.put(f"/registry/secrets/{number:03}", bytes(LARGE_BYTES))
+            client.put(f"/registry/secrets/{number:03}", fixed_value(LARGE_BYTES))
         mixed = measure_command(member, "export", "/registry/")
     return [
         ("ls of small folders, reads", listing.reads, LS_READS_MAX),

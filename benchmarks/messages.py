@@ -6,11 +6,12 @@ multiplication that reaches every 64-bit number once: so their order of arrival 
 
 from typing import Final
 
+from benchmarks.values import fixed_value
 from etcdkit.pb import kv_pb2, rpc_pb2
 
 VALUE_BYTES: Final = 256
 KEY: Final = b"benchkey"
-VALUE: Final = b"v" * VALUE_BYTES
+VALUE: Final = fixed_value(VALUE_BYTES)
 # Odd, and therefore invertible modulo 2^64 (derived from the golden ratio, Knuth 6.4).
 SPREAD: Final = 0x9E3779B97F4A7C15
 RANGE_KEYS: Final = 1000

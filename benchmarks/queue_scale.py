@@ -14,12 +14,14 @@ from itertools import islice
 from typing import Final
 from urllib.request import Request, urlopen
 
+from benchmarks.values import fixed_value
 from etcdkit import AsyncClient, AsyncJob, Client
 from etcdkit.testing import EtcdServer
 
 TIMEOUT_SECONDS: Final = 120
 BULK_JOBS: Final = 100
 SINGLE_JOBS: Final = 10
+JOB_VALUE: Final = fixed_value(200)
 # Longer than any worker waits before it claims a new job, so that all are idle again.
 QUIET_SECONDS: Final = 1.0
 
@@ -34,7 +36,7 @@ def ask_dashboard(endpoint: str, operation: str, **fields: str) -> bytes:
 def time_reads(client: Client, endpoint: str, jobs: int) -> None:
     queue, field = client.queue("long"), b64encode(b"long").decode()
     for _ in range(jobs // BULK_JOBS):
-        client.txn().then(*(queue.put_operation("x" * 200) for _ in range(BULK_JOBS))).commit()
+        client.txn().then(*(queue.put_operation(JOB_VALUE) for _ in range(BULK_JOBS))).commit()
     queue.put("", id="last")
     reads: dict[str, Callable[[], object]] = {
         "stats()": queue.stats,

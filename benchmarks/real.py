@@ -20,6 +20,7 @@ from benchmarks.process import memory_of
 from benchmarks.requests import REVISION_FIRST
 from benchmarks.scenario import CHECK_SECONDS_MAX, Row, Sample, Server, Workbench, asking, check_equal, revision_of
 from benchmarks.secured import with_client_certificates
+from benchmarks.values import fixed_value
 from etcdkit.pb import rpc_pb2
 
 PACED_CONNECTIONS: Final = 60
@@ -201,7 +202,7 @@ class WatchDelay:
             with running_member(contender, folder, access) as member:
                 with asking(member) as channel:
                     for number in range(bench.count(DELAY_KEYS)):
-                        request = messages.update(messages.object_key(number), bytes(DELAY_VALUE_BYTES))
+                        request = messages.update(messages.object_key(number), fixed_value(DELAY_VALUE_BYTES))
                         channel.unary(messages.TXN_PATH, request, CHECK_SECONDS_MAX)
                 puts = bench.count(DELAY_PUTS)
                 job = DelayJob(address=member.address, tls_files=access.tls_files, readers=DELAY_READERS, puts=puts)

@@ -21,6 +21,7 @@ from benchmarks.member import REPOSITORY, Contender
 from benchmarks.memory_limit import MemoryLimit, memory_limit
 from benchmarks.process import BenchError, end_process, start_process
 from benchmarks.scenario import CHECK_SECONDS_MAX, Row, Sample, Workbench, asking
+from benchmarks.values import fixed_value
 from etcdkit.base.errors import EtcdError
 from etcdkit.pb import rpc_pb2
 from etcdkit.transport.grpc.blocking import BlockingChannel
@@ -168,10 +169,11 @@ def check_tool() -> None:
 
 def _fill(cluster: Cluster, count: int) -> None:
     with asking(cluster) as channel:
+        value = fixed_value(VALUE_BYTES)
         for first in range(0, count, KEYS_PER_TXN):
             txn = rpc_pb2.TxnRequest()
             for number in range(first, first + KEYS_PER_TXN):
-                txn.success.add(request_put=rpc_pb2.PutRequest(key=b"/storm/%04d" % number, value=bytes(VALUE_BYTES)))
+                txn.success.add(request_put=rpc_pb2.PutRequest(key=b"/storm/%04d" % number, value=value))
             channel.unary(messages.TXN_PATH, txn.SerializeToString(), CHECK_SECONDS_MAX)
 
 

@@ -44,6 +44,32 @@ func must[T any](value T, err error) T {
 	return value
 }
 
+// makeValue returns JSON of this size, with the fields of a pod. Its UID fills what the containers leave.
+func makeValue(size int) string {
+	const frame = `{"kind":"Pod","metadata":{"uid":"%s"},"spec":{"containers":[%s]}}`
+	const container = `{"name":"app-%d","image":"registry.example/shop@sha256:%s","ports":[{"containerPort":%d}]}`
+	room := size - len(fmt.Sprintf(frame, "", ""))
+	var containers []string
+	for {
+		next := fmt.Sprintf(container, len(containers), drawHex(64), 8000+len(containers))
+		if len(next) >= room {
+			break
+		}
+		containers = append(containers, next)
+		room -= len(next) + len(",")
+	}
+	list := strings.Join(containers, ",")
+	return fmt.Sprintf(frame, drawHex(size-len(fmt.Sprintf(frame, "", list))), list)
+}
+
+func drawHex(count int) string {
+	digits := make([]byte, count)
+	for at := range digits {
+		digits[at] = "0123456789abcdef"[rand.Intn(16)]
+	}
+	return string(digits)
+}
+
 func connect(config clientv3.Config, prefix string) *resource {
 	client := must(clientv3.New(config))
 	events := client.Watch(context.Background(), prefix, clientv3.WithPrefix(), clientv3.WithPrevKV())
@@ -72,7 +98,7 @@ func runTurn(resources []*resource, random *rand.Rand, updates int, length time.
 	defer time.AfterFunc(length+patience, func() { log.Fatal("a response or an event is missing") }).Stop()
 	due := time.Now()
 	for range updates {
-		value := strings.Repeat("x", valueBytesMin+random.Intn(valueBytesMax-valueBytesMin))
+		value := makeValue(valueBytesMin + random.Intn(valueBytesMax-valueBytesMin))
 		latency := resources[random.Intn(resourceCount)].update(random.Intn(objectCount), value)
 		seconds = append(seconds, latency.Seconds())
 		due = due.Add(length / time.Duration(updates))

@@ -20,6 +20,7 @@ from benchmarks import messages
 from benchmarks.clients.calls import Countdown, PrefixWatch, TimedCall
 from benchmarks.clients.connections import close, connect, wait_or_lost
 from benchmarks.clients.protocol import PacedJob, Stopwatch, say_outcome, say_ready
+from benchmarks.values import draw_value
 from etcdkit.transport.http2._nghttp2 import Session
 
 KEYS_PER_CONNECTION: Final = 5
@@ -50,7 +51,7 @@ def plan(job: PacedJob) -> tuple[list[Request], list[Request]]:
             if is_measured and (job.only_gets or number % 2):
                 made.append(Request(due, connection, messages.RANGE_PATH, messages.range_one(key, serializable=False)))
             else:
-                value = rng.randbytes(rng.randint(VALUE_BYTES_MIN, VALUE_BYTES_MAX))
+                value = draw_value(rng, rng.randint(VALUE_BYTES_MIN, VALUE_BYTES_MAX))
                 made.append(Request(due, connection, messages.TXN_PATH, messages.update(key, value)))
         return made
 

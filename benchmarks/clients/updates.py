@@ -6,7 +6,6 @@ Each connection has one transaction in flight. The warm-up writes each key once,
 import asyncio
 import itertools
 import json
-import random
 import sys
 
 import uvloop
@@ -15,6 +14,7 @@ from benchmarks import messages
 from benchmarks.clients.calls import Countdown, PrefixWatch, TimedCall
 from benchmarks.clients.connections import close, connect, wait_or_lost
 from benchmarks.clients.protocol import Outcome, Stopwatch, UpdateJob, say_outcome, say_ready
+from benchmarks.values import fixed_value
 from etcdkit.transport.http2._nghttp2 import Session
 
 
@@ -43,7 +43,7 @@ async def run(job: UpdateJob) -> Outcome:
     countdown = Countdown()
     watching, *writing = await connect(job.address, job.connections + 1, lost)
     await wait_or_lost(PrefixWatch(watching, messages.OBJECTS, countdown.arrived, lost).created, lost)
-    value = random.Random(1).randbytes(job.value_bytes)
+    value = fixed_value(job.value_bytes)
     updates = [messages.update(messages.object_key(number), value) for number in range(job.keys)]
     await wait_updated(updates, job.keys, writing, countdown, lost)
     say_ready()

@@ -10,6 +10,7 @@ from typing import Final
 from benchmarks import messages
 from benchmarks.clients.protocol import PodJob
 from benchmarks.process import BenchError
+from benchmarks.values import draw_value
 from etcdkit.pb import rpc_pb2
 from etcdkit.transport.grpc.blocking import BlockingCall, BlockingChannel
 from etcdkit.transport.grpc.client_call import failure
@@ -30,9 +31,6 @@ CALL_SECONDS_MAX: Final = 120.0
 # More entries than lie between two snapshots. After them, neither the log in memory nor a restart has the loader's
 # large transactions, and a new member needs a snapshot.
 SINGLE_WRITES: Final = 11_000
-
-# Values are cut from it: to generate each one would make the loader the limit.
-_NOISE: Final = random.Random(1).randbytes(1 << 20)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -81,9 +79,7 @@ def event_key(number: int) -> bytes:
 
 
 def make_value(key: bytes, rng: random.Random, pod_bytes: Sequence[int]) -> bytes:
-    size = rng.randint(*pod_bytes) if key.startswith(PODS) else EVENT_BYTES
-    start = rng.randrange(len(_NOISE) - size)
-    return _NOISE[start : start + size]
+    return draw_value(rng, rng.randint(*pod_bytes) if key.startswith(PODS) else EVENT_BYTES)
 
 
 def count_recent(pods: int) -> int:

@@ -6,6 +6,7 @@ import signal
 import sys
 import tempfile
 import time
+from collections import deque
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack
 from dataclasses import replace
@@ -48,20 +49,34 @@ def main(arguments: list[str]) -> int:
         return EXIT_INTERRUPTED
     finally:
         end_all()
-    print("", *report.summary(results), f"It took {time.monotonic() - begin:.0f} s.", sep="\n")
-    if any(result.failure for result in results):
-        return EXIT_FAILED
+        print("", *report.summary(results), f"It took {time.monotonic() - begin:.0f} s.", sep="\n")
     if options.write:
         machine = describe_hardware(Path(options.dir or tempfile.gettempdir()))
         manual.publish(results, [machine, describe_python(), str(shape)], REPOSITORY)
-    return 0
+    return EXIT_FAILED if any(result.failure for result in results) else 0
 
 
 def measure_table(rows: Sequence[Row[Any]], shape: Shape, options: argparse.Namespace) -> Iterator[Result]:
-    with tempfile.TemporaryDirectory(prefix="sweep-", dir=options.dir) as folder, ExitStack() as stack:
-        lab = Lab(Path(folder), options.ours.absolute(), stack)
-        for row in rows:
-            yield measure(row, lab, shape, 1 if options.quick else options.turns)
+    """A failure may have left a shared member dead or changed, so the rows after it get new ones."""
+    waiting = deque(rows)
+    while waiting:
+        with tempfile.TemporaryDirectory(prefix="sweep-", dir=options.dir) as folder, ExitStack() as stack:
+            lab = Lab(Path(folder), options.ours.absolute(), stack)
+            while waiting:
+                result = measure(waiting.popleft(), lab, shape, 1 if options.quick else options.turns)
+                if result.failure or not waiting:
+                    yield _close(stack, result)
+                    break
+                yield result
+
+
+def _close(stack: ExitStack, last: Result) -> Result:
+    """Stop what the rows have shared. If a server has ended by itself, the last row fails with that."""
+    try:
+        stack.close()
+    except Exception as error:
+        return replace(last, seconds={}, failure=last.failure or f"a server of this row or an earlier one: {error}")
+    return last
 
 
 def parse(arguments: list[str]) -> argparse.Namespace:

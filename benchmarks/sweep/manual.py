@@ -45,5 +45,5 @@ def _means(results: Sequence[Result]) -> str:
     }
     assert sum(map(len, groups.values())) == len(work), "a row belongs to no interface"
     groups |= {"**all of these**": work, "starts of processes": report.compared(results, starts=True)}
-    lines = [f"| {name} | {len(group)} | {report.mean_ratio(group):.2f} |" for name, group in groups.items()]
+    lines = [f"| {name} | {len(group)} | {report.mean_ratio(group):.2f} |" for name, group in groups.items() if group]
     return "\n".join(["| interface | rows | ratio |", "|---|---:|---:|", *lines])

@@ -4,15 +4,15 @@ import statistics
 import time
 from contextlib import ExitStack, suppress
 from dataclasses import dataclass, field, replace
-from http.client import HTTPException
 from typing import Any, Final
 
 from benchmarks.process import BenchError
 from benchmarks.sweep.row import OURS, Action, Case, Cost, Lab, Lacking, Measured, Row
 from benchmarks.sweep.shapes import Shape
-from etcdkit.base.errors import EtcdError
 
 FACTOR: Final = 10
+# A row with large values adds so much to the mean size that the seed has drawn.
+LARGE_VALUE_BYTES: Final = 2_000
 # etcdkit commits its store a second after a write.
 COMMIT_SECONDS: Final = 1.15
 # The kernel may count a running thread's time only when that thread sleeps.
@@ -52,6 +52,8 @@ class _Series:
 def measure(row: Row[Any], lab: Lab, shape: Shape, turns: int) -> Result:
     small = max(round(row.size * shape.scale), 2)
     sizes = (small, small * FACTOR)
+    if row.has_large_values:
+        shape = replace(shape, value_bytes=shape.value_bytes + LARGE_VALUE_BYTES)
     series: dict[tuple[str, int], _Series] = {}
     warm_ups: list[_Turn] = []
     try:
@@ -69,10 +71,8 @@ def measure(row: Row[Any], lab: Lab, shape: Shape, turns: int) -> Result:
                         series[side, size] = _Series([_prepare(row, case, number + 1) for number in range(turns)])
             _end(warm_ups)
             _take_turns(row, lab, list(series.values()), turns)
-    except (BenchError, EtcdError, OSError, HTTPException) as error:
-        return Result(row=row, sizes=sizes, failure=str(error) or repr(error))
-    except (LookupError, ValueError) as error:
-        return Result(row=row, sizes=sizes, failure=f"an answer has the wrong form: {error!r}")
+    except Exception as error:  # the other rows go on
+        return Result(row=row, sizes=sizes, failure=str(error) if isinstance(error, BenchError) else repr(error))
     sides = dict.fromkeys(side for side, _ in series)
     seconds = {side: (_cost(row, series, side, sizes[0]), _cost(row, series, side, sizes[1])) for side in sides}
     noise = _noise(series, small) if row.cost is Cost.COMMAND and OURS in sides else 0.0

@@ -100,6 +100,7 @@ class Row[Target: Measured]:
     cost: Cost = Cost.TURN
     peers: tuple[str, ...] = UPSTREAM
     is_sort: bool = False  # it may grow faster than its size
+    has_large_values: bool = False  # of some kB, as Kubernetes' objects have
 
 
 def expect(what: str, found: object, expected: object) -> None:

@@ -56,7 +56,7 @@ def new_filled(case: Case, access: Access = OPEN, folder: Path | None = None) ->
 
 def filled(case: Case) -> Server:
     """Return a member with `case.stored`, for rows that write nothing."""
-    return case.lab.share(("filled", case.side, case.size), lambda: new_filled(case))
+    return case.lab.share(("filled", case.side, case.size, case.shape), lambda: new_filled(case))
 
 
 def writable(case: Case) -> Server:

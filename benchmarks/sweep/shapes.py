@@ -1,19 +1,17 @@
 """Draws sizes, keys and values from a seed. All sides of a row get the same ones."""
 
 import random
-import string
 from collections.abc import Sequence
 from dataclasses import dataclass
 from functools import lru_cache
 from typing import Final
 
+from benchmarks.values import draw_value
+
 Pair = tuple[bytes, bytes]
 
 # The prefix of the keys in a filled store.
 STORED: Final = b"/data/"
-# With the characters of JSON, which a printer must escape.
-VALUE_LETTERS: Final = string.ascii_letters + string.digits + ' {}":,'
-TEXT_BYTES: Final = 1 << 16
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -35,8 +33,8 @@ class Shape:
         """Return distinct keys with their values, in random order."""
         return _with_prefix(self, count, prefix)
 
-    def text(self, size: int) -> bytes:
-        return (_draw_text(self.seed) * (size // TEXT_BYTES + 1))[:size]
+    def value(self, size: int) -> bytes:
+        return draw_value(random.Random(self.seed), size)
 
 
 def draw_shape(seed: int) -> Shape:
@@ -55,11 +53,6 @@ def prefix_end(prefix: bytes) -> bytes:
     return prefix[:-1] + bytes([prefix[-1] + 1])
 
 
-@lru_cache(maxsize=1)
-def _draw_text(seed: int) -> bytes:
-    return "".join(random.Random(seed).choices(VALUE_LETTERS, k=TEXT_BYTES)).encode()
-
-
 @lru_cache(maxsize=8)
 def _with_prefix(shape: Shape, count: int, prefix: bytes) -> list[Pair]:
     return [(prefix + name, value) for name, value in _draw_pairs(shape, count)]
@@ -67,11 +60,10 @@ def _with_prefix(shape: Shape, count: int, prefix: bytes) -> list[Pair]:
 
 @lru_cache(maxsize=8)
 def _draw_pairs(shape: Shape, count: int) -> list[Pair]:
-    chance, text = random.Random(shape.seed), _draw_text(shape.seed)
+    chance = random.Random(shape.seed)
     pairs = []
     for number in chance.sample(range(1 << 40), count):
-        name = (b"%010x" % number).ljust(shape.name_bytes, b"n")
+        name = (b"%010x-%s" % (number, chance.randbytes(shape.name_bytes).hex().encode()))[: shape.name_bytes]
         size = chance.randint(shape.value_bytes // 2, shape.value_bytes * 3 // 2)
-        start = chance.randrange(TEXT_BYTES - size)
-        pairs.append((b"f%02d/%s" % (number % shape.folders, name), text[start : start + size]))
+        pairs.append((b"f%02d/%s" % (number % shape.folders, name), draw_value(chance, size)))
     return pairs

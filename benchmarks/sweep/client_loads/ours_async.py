@@ -2,16 +2,16 @@
 
 import asyncio
 
-from etcdkit import AsyncClient, missing, put
+from etcdkit import AsyncClient, AsyncJob, AsyncJobQueue, missing, put
 
-from .ours_sync import NEWER, Config
+from .ours_sync import JOB, NEWER, Config
 from .serve import in_tasks, serve
 
 
 class Loads:
     def __init__(self, address: str) -> None:
         self.client = AsyncClient(address, timeout=60)
-        self.lacking = () if hasattr(AsyncClient, "settings") else NEWER
+        self.lacking = () if hasattr(AsyncJobQueue, "work") else NEWER
 
     async def get(self, keys: list[str]) -> int:
         return sum([len(found.value) for key in keys if (found := await self.client.get(key))])
@@ -75,26 +75,62 @@ class Loads:
     async def queue(self, prefix: str, count: int) -> int:
         queue = self.client.queue(prefix + "queue")
         for _ in range(count):
-            await queue.put("1")
+            await queue.put(JOB)
         return await self._take(prefix, count)
 
     async def queue_ids(self, prefix: str, count: int) -> int:
         queue = self.client.queue(prefix + "queue")
         for number in range(count):
-            await queue.put("1", id=str(number), delay=0.001)
+            await queue.put(JOB, id=str(number), delay=0.001)
         return await self._take(prefix, count)
 
     async def _take(self, prefix: str, count: int) -> int:
         queue, total = self.client.queue(prefix + "queue"), 0
         for _ in range(count):
             async with queue.take(timeout=60) as job:
-                total += int(job.text)
+                total += job.text == JOB
         return total
+
+    async def queue_work(self, prefix: str, count: int) -> int:
+        async def handle(job: AsyncJob) -> None:
+            done.put_nowait(job.text)
+
+        queue, done = self.client.queue(prefix + "queue"), asyncio.Queue[str]()
+        for _ in range(count):
+            await queue.put(JOB)
+        async with queue.work(handle, concurrency=4):
+            return sum([await done.get() == JOB for _ in range(count)])
+
+    async def queue_steer(self, prefix: str, count: int) -> int:
+        queue, total = self.client.queue(prefix + "queue"), 0
+        for number in range(count):
+            await queue.put(JOB, id=str(number))
+            async with queue.take(timeout=60) as job:
+                await job.give_back()
+            async with queue.take(timeout=60) as job:
+                await job.fail("there is no such picture")
+            found = await queue.get(str(number))
+            async for failed in queue.failed():
+                await failed.retry()
+            await queue.pause()
+            total += found is not None and found.state == "failed" and await queue.cancel(str(number))
+            await queue.resume()
+        return total
+
+    async def queue_stats(self, name: str) -> int:
+        return (await self.client.queue(name).stats()).waiting
+
+    async def queue_jobs(self, name: str) -> int:
+        return sum([1 async for _ in self.client.queue(name).jobs("waiting")])
+
+    async def holders(self, prefix: str, count: int) -> int:
+        async with self.client.lock(prefix + "lock") as lock:
+            return sum([len(await lock.holders()) for _ in range(count)])
 
     async def schedules(self, prefix: str, count: int) -> int:
         queue = self.client.queue(prefix + "queue")
         for number in range(count):
-            async with queue.schedule(str(number), "1", every=86_400):
+            async with queue.schedule(str(number), JOB, every=86_400):
                 pass
         return await self.client.count(prefix)
 

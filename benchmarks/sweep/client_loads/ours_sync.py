@@ -3,13 +3,15 @@
 import time
 from dataclasses import dataclass
 from itertools import islice
+from queue import SimpleQueue
 
-from etcdkit import Client, missing, put
+from etcdkit import Client, JobQueue, missing, put
 
 from .serve import serve
 
-# These loads need a release that has `Client.settings`.
-NEWER = ("settings", "schedules", "queue_ids", "leader")
+# These loads need a release that has `JobQueue.work`.
+NEWER = ("queue_work", "queue_steer", "queue_stats", "queue_jobs", "holders")
+JOB = '{"task":"resize","picture":"uploads/2026/cat.png","widths":[320,1280],"count":1}'
 
 
 @dataclass
@@ -20,7 +22,7 @@ class Config:
 class Loads:
     def __init__(self, address: str) -> None:
         self.client = Client(address, timeout=60)
-        self.lacking = () if hasattr(Client, "settings") else NEWER
+        self.lacking = () if hasattr(JobQueue, "work") else NEWER
 
     def get(self, keys: list[str]) -> int:
         return sum(len(found.value) for key in keys if (found := self.client.get(key)))
@@ -76,26 +78,60 @@ class Loads:
     def queue(self, prefix: str, count: int) -> int:
         queue = self.client.queue(prefix + "queue")
         for _ in range(count):
-            queue.put("1")
+            queue.put(JOB)
         return self._take(prefix, count)
 
     def queue_ids(self, prefix: str, count: int) -> int:
         queue = self.client.queue(prefix + "queue")
         for number in range(count):
-            queue.put("1", id=str(number), delay=0.001)
+            queue.put(JOB, id=str(number), delay=0.001)
         return self._take(prefix, count)
 
     def _take(self, prefix: str, count: int) -> int:
         queue, total = self.client.queue(prefix + "queue"), 0
         for _ in range(count):
             with queue.take(timeout=60) as job:
-                total += int(job.text)
+                total += job.text == JOB
         return total
+
+    def queue_work(self, prefix: str, count: int) -> int:
+        queue, done = self.client.queue(prefix + "queue"), SimpleQueue[str]()
+        for _ in range(count):
+            queue.put(JOB)
+        with queue.work(lambda job: done.put(job.text), concurrency=4):
+            return sum(done.get(timeout=60) == JOB for _ in range(count))
+
+    def queue_steer(self, prefix: str, count: int) -> int:
+        """A job is given back, fails, is looked up and retried, and is cancelled in a pause."""
+        queue, total = self.client.queue(prefix + "queue"), 0
+        for number in range(count):
+            queue.put(JOB, id=str(number))
+            with queue.take(timeout=60) as job:
+                job.give_back()
+            with queue.take(timeout=60) as job:
+                job.fail("there is no such picture")
+            found = queue.get(str(number))
+            for failed in queue.failed():
+                failed.retry()
+            queue.pause()
+            total += found is not None and found.state == "failed" and queue.cancel(str(number))
+            queue.resume()
+        return total
+
+    def queue_stats(self, name: str) -> int:
+        return self.client.queue(name).stats().waiting
+
+    def queue_jobs(self, name: str) -> int:
+        return sum(1 for _ in self.client.queue(name).jobs("waiting"))
+
+    def holders(self, prefix: str, count: int) -> int:
+        with self.client.lock(prefix + "lock") as lock:
+            return sum(len(lock.holders()) for _ in range(count))
 
     def schedules(self, prefix: str, count: int) -> int:
         queue = self.client.queue(prefix + "queue")
         for number in range(count):
-            with queue.schedule(str(number), "1", every=86_400):
+            with queue.schedule(str(number), JOB, every=86_400):
                 pass
         return self.client.count(prefix)
 

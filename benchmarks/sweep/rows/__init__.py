@@ -5,6 +5,7 @@ from typing import Any, Final
 
 from benchmarks.sweep.row import Row
 from benchmarks.sweep.rows import (
+    aged,
     clients,
     cluster,
     dashboard,
@@ -14,6 +15,7 @@ from benchmarks.sweep.rows import (
     leases,
     monitoring,
     proxies,
+    queues,
     reads,
     secured,
     starts,
@@ -25,6 +27,7 @@ from benchmarks.sweep.rows import (
 TABLES: Final[Sequence[Sequence[Row[Any]]]] = (
     (*reads.ROWS, *monitoring.ROWS),
     writes.ROWS,
+    aged.ROWS,
     watches.ROWS,
     leases.ROWS,
     secured.ROWS,
@@ -35,5 +38,6 @@ TABLES: Final[Sequence[Sequence[Row[Any]]]] = (
     dashboard.ROWS,
     etcdctl.ROWS,
     (*etcdutl.ROWS, *starts.ROWS),
+    queues.ROWS,
     clients.ROWS,
 )

@@ -85,6 +85,9 @@ def _rows(name: str, ours: str) -> Iterator[Row[Any]]:
         ("update", 20, "updates", NO_PEER),
         ("queue", 20, "jobs", NO_PEER),
         ("queue_ids", 20, "jobs", NO_PEER),
+        ("queue_work", 20, "jobs", NO_PEER),
+        ("queue_steer", 3, "rounds", NO_PEER),
+        ("holders", 20, "reads", NO_PEER),
         ("schedules", 5, "schedules", NO_PEER),
         ("settings", 20, "changes", NO_PEER),
     ):

@@ -19,7 +19,7 @@ HEADERS: Final = {"X-Etcd-Dashboard": "1"}
 IMPORT_KEYS_MAX: Final = 100
 
 
-def _ask(http: Http, name: str, /, **fields: object) -> Any:
+def ask(http: Http, name: str, /, **fields: object) -> Any:
     return http.post(f"/dashboard/api/{name}", fields, HEADERS)
 
 
@@ -37,9 +37,9 @@ def find(server: Server, case: Case, name: str) -> Action:
     expected = sorted(key for key, _ in case.stored if key.startswith(folder))
 
     def action() -> None:
-        pages = [_ask(http, name, **fields)]
+        pages = [ask(http, name, **fields)]
         while pages[-1]["next"]:
-            pages.append(_ask(http, name, **fields, start=pages[-1]["next"]))
+            pages.append(ask(http, name, **fields, start=pages[-1]["next"]))
         expect("keys", [b64decode(entry["key"]) for page in pages for entry in page["entries"]], expected)
 
     return action
@@ -47,12 +47,12 @@ def find(server: Server, case: Case, name: str) -> Action:
 
 def get(server: Server, case: Case) -> Action:
     http, pairs = server.http(case), some_stored(case, GETS)
-    return lambda: expect("values", decode_pairs(_ask(http, "key", key=encode(key))["pair"] for key, _ in pairs), pairs)
+    return lambda: expect("values", decode_pairs(ask(http, "key", key=encode(key))["pair"] for key, _ in pairs), pairs)
 
 
 def count(server: Server, case: Case) -> Action:
     http = server.http(case)
-    return repeated(20, lambda: expect("count", _ask(http, "count", prefix=encode(STORED))["count"], case.size))
+    return repeated(20, lambda: expect("count", ask(http, "count", prefix=encode(STORED))["count"], case.size))
 
 
 def export(server: Server, case: Case) -> Action:
@@ -85,7 +85,7 @@ def watch(server: Server, case: Case) -> Action:
 
 def members(server: Server, case: Case, name: str) -> Action:
     http = server.http(case)
-    return repeated(5, lambda: expect("number of members", len(_ask(http, name)["members"]), 1))
+    return repeated(5, lambda: expect("number of members", len(ask(http, name)["members"]), 1))
 
 
 def history(server: Server, case: Case) -> Action:
@@ -94,9 +94,9 @@ def history(server: Server, case: Case) -> Action:
     grpc.call_all("KV/Put", [pb.PutRequest(key=case.prefix, value=value) for value in values])
 
     def action() -> None:
-        pages = [_ask(http, "history", key=key)]
+        pages = [ask(http, "history", key=key)]
         while pages[-1]["next"]:
-            pages.append(_ask(http, "history", key=key, revision=pages[-1]["next"]))
+            pages.append(ask(http, "history", key=key, revision=pages[-1]["next"]))
         found = [b64decode(version["value"]) for page in pages for version in page["versions"]]
         expect("values", sorted(found), sorted(values))
 
@@ -108,11 +108,11 @@ def leases(server: Server, case: Case) -> Action:
     expected = case.lab.remember(("leases", case.size), lambda: sorted(server.grpc(case).grant(case.size)))
 
     def action() -> None:
-        pages = [_ask(http, "leases")]
+        pages = [ask(http, "leases")]
         if "next" not in pages[0]:
             raise Lacking
         while pages[-1]["next"]:
-            pages.append(_ask(http, "leases", **pages[-1]["next"]))
+            pages.append(ask(http, "leases", **pages[-1]["next"]))
         expect("leases", [int(lease["id"], 16) for page in pages for lease in page["leases"]], expected)
 
     return action
@@ -120,7 +120,7 @@ def leases(server: Server, case: Case) -> Action:
 
 def save(server: Server, case: Case) -> Action:
     http, pairs = server.http(case), list(map(encode_pair, case.fresh))
-    return lambda: expect("outcomes", {_ask(http, "save", **pair)["is_saved"] for pair in pairs}, {True})
+    return lambda: expect("outcomes", {ask(http, "save", **pair)["is_saved"] for pair in pairs}, {True})
 
 
 def import_and_delete(server: Server, case: Case) -> Action:
@@ -128,8 +128,8 @@ def import_and_delete(server: Server, case: Case) -> Action:
 
     def action() -> None:
         for at in range(0, case.size, IMPORT_KEYS_MAX):
-            _ask(http, "import", pairs=pairs[at : at + IMPORT_KEYS_MAX])
-        expect("deletions", _ask(http, "delete", prefix=encode(case.prefix))["deleted"], case.size)
+            ask(http, "import", pairs=pairs[at : at + IMPORT_KEYS_MAX])
+        expect("deletions", ask(http, "delete", prefix=encode(case.prefix))["deleted"], case.size)
 
     return action
 

@@ -154,6 +154,7 @@ ROWS: Final = (
     Row("etcdctl-history", 200, "versions", Programs, history, Cost.COMMAND, NO_PEER),
     Row("start-etcdctl-get", 1, "keys", Programs, get_simple, Cost.START),
     Row("start-etcdctl-put", 1, "", Programs, partial(short, words="put key value", prints=b"OK"), Cost.START),
+    Row("start-etcdctl-lock", 1, "", Programs, partial(short, words="lock name echo held", prints=b"held"), Cost.START),
     Row(
         "start-etcdctl-health",
         1,

@@ -24,7 +24,7 @@ def find_snapshot(case: Case) -> Path:
             Programs(ours).run("etcdctl", f"--endpoints={server.address}", "snapshot", "save", path)
         return path
 
-    return case.lab.remember(("snapshot", case.size), save)
+    return case.lab.remember(("snapshot", case.size, case.shape), save)
 
 
 def find_data(case: Case) -> Path:
@@ -126,6 +126,7 @@ def last_revision(case: Case) -> int:
 
 ROWS: Final = (
     Row("etcdutl-restore", KEYS, "keys", Programs, restore, Cost.COMMAND),
+    Row("etcdutl-restore-large", 1_500, "keys", Programs, restore, Cost.COMMAND, has_large_values=True),
     Row("etcdutl-status", KEYS, "keys", Programs, status, Cost.COMMAND),
     Row("etcdutl-hashkv", KEYS, "keys", Programs, hash_kv, Cost.COMMAND),
     Row("etcdutl-defrag", KEYS, "keys", Programs, defragment, Cost.COMMAND),

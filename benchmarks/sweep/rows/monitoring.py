@@ -7,7 +7,7 @@ import time
 from functools import partial
 from typing import Final
 
-from benchmarks.sweep.calls import WAIT_SECONDS_MAX
+from benchmarks.sweep.calls import WAIT_SECONDS_MAX, Grpc
 from benchmarks.sweep.row import Action, Case, Row, expect, repeated
 from benchmarks.sweep.rows.reads import KEYS
 from benchmarks.sweep.servers import Server, filled
@@ -71,17 +71,17 @@ def hash_kv(server: Server, case: Case) -> Action:
     return lambda: expect("hash", ask(), expected)
 
 
+def read_snapshot(grpc: Grpc) -> bytes:
+    stream = grpc.begin("Maintenance/Snapshot", pb.SnapshotRequest())
+    messages = iter(partial(stream.read, WAIT_SECONDS_MAX), None)
+    data = b"".join(pb.SnapshotResponse.FromString(message).blob for message in messages)
+    expect("checksum", hashlib.sha256(data[:-DIGEST_BYTES]).digest(), data[-DIGEST_BYTES:])
+    return data
+
+
 def snapshot(server: Server, case: Case) -> Action:
-    grpc = server.grpc(case)
-
-    def action() -> None:
-        stream = grpc.begin("Maintenance/Snapshot", pb.SnapshotRequest())
-        messages = iter(partial(stream.read, WAIT_SECONDS_MAX), None)
-        data = b"".join(pb.SnapshotResponse.FromString(message).blob for message in messages)
-        expect("checksum", hashlib.sha256(data[:-DIGEST_BYTES]).digest(), data[-DIGEST_BYTES:])
-        expect("presence of the last value", case.stored[-1][1] in data, True)
-
-    return action
+    grpc, value = server.grpc(case), case.stored[-1][1]
+    return lambda: expect("presence of the last value", value in read_snapshot(grpc), True)
 
 
 def idle(server: Server, case: Case) -> Action:

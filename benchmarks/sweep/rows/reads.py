@@ -127,6 +127,7 @@ ROWS: Final = (
     Row("grpc-range", KEYS, "keys", filled, whole),
     Row("grpc-range-pages", KEYS, "keys", filled, pages),
     Row("grpc-range-keys-only", KEYS, "keys", filled, keys_only),
+    Row("grpc-range-keys-only-large", 500, "keys", filled, keys_only, has_large_values=True),
     Row("grpc-range-count", KEYS, "keys", filled, count),
     Row("grpc-range-reverse", KEYS, "keys", filled, reverse),
     Row("grpc-range-past", KEYS, "keys", filled, in_the_past),

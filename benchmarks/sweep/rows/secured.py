@@ -52,6 +52,16 @@ def _log_in(grpc: Grpc) -> bytes:
     return pb.AuthenticateResponse.FromString(answer).token
 
 
+def auth_status(server: Server, case: Case) -> Action:
+    grpc = server.grpc(case)
+
+    def action() -> None:
+        answer = pb.AuthStatusResponse.FromString(grpc.call("Auth/AuthStatus", pb.AuthStatusRequest()))
+        expect("state of authentication", answer.enabled, False)
+
+    return repeated(case.size, action)
+
+
 def connect(server: Server, case: Case) -> Action:
     key, value = case.stored[0]
 
@@ -85,5 +95,6 @@ ROWS: Final = (
     Row("auth-get", 10, "roles", with_roles, reads.get),
     Row("auth-get-concurrent", 10, "roles", with_roles, partial(reads.get, at_once=50)),
     Row("auth-login", 10, "roles", with_roles, log_in),
+    Row("auth-status", 20, "requests", writable, auth_status),
     Row("auth-add-roles", 20, "roles", writable, add_roles, Cost.WRITES),
 )

@@ -10,7 +10,7 @@ from benchmarks.member_urls import member_flags
 from benchmarks.process import HEALTH_PAUSE_SECONDS, BenchError
 from benchmarks.sweep.calls import Grpc
 from benchmarks.sweep.programs import Programs
-from benchmarks.sweep.row import Action, Case, Cost, Row, expect
+from benchmarks.sweep.row import NO_PEER, Action, Case, Cost, Row, expect
 from benchmarks.sweep.rows.etcdutl import KEYS, find_data, find_snapshot, restore_into
 from benchmarks.sweep.shapes import STORED
 from etcdkit.base.errors import EtcdError
@@ -53,9 +53,15 @@ def restored(programs: Programs, case: Case) -> Action:
     return action
 
 
+def check(programs: Programs, case: Case) -> Action:
+    command = ("etcd", "--check", f"--data-dir={find_data(case) / 'data'}")
+    return lambda: expect("presence of the plan", b"Plan: restart" in programs.run(*command), True)
+
+
 ROWS: Final = (
     Row("member-start-restored", KEYS, "keys", Programs, restored, Cost.COMMAND),
     Row("member-restart", KEYS, "keys", Programs, again, Cost.COMMAND),
+    Row("start-member-check", 1, "keys", Programs, check, Cost.START, NO_PEER),
     Row("start-member", 1, "", Programs, first, Cost.START),
     Row("start-member-again", 1, "keys", Programs, again, Cost.START),
 )

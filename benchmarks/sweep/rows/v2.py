@@ -9,13 +9,15 @@ from urllib.parse import urlencode
 
 from benchmarks.access import Access
 from benchmarks.sweep.calls import Http
-from benchmarks.sweep.row import UPSTREAM_V2, Action, Case, Cost, Row, expect, repeated
+from benchmarks.sweep.row import NO_PEER, UPSTREAM_V2, Action, Case, Cost, Row, expect, repeated
+from benchmarks.sweep.rows.monitoring import read_snapshot
 from benchmarks.sweep.rows.reads import GETS, LISTS, some_stored
 from benchmarks.sweep.servers import Server, new_member
 from benchmarks.sweep.shapes import STORED, Pair
 
 KEYS: Final = 200
 WAKES: Final = 5
+LARGE_SETS: Final = 100
 CONNECTIONS: Final = 50
 WITH_V2: Final = Access(flags=("--enable-v2",))
 FORM: Final = {"Content-Type": "application/x-www-form-urlencoded"}
@@ -82,6 +84,23 @@ def set_keys(server: Server, case: Case, **fields: object) -> Action:
     return action
 
 
+def set_large(server: Server, case: Case) -> Action:
+    http, value = server.http(case), case.shape.value(case.size)
+    keys = [key for key, _ in case.shape.pairs(LARGE_SETS, case.prefix)]
+
+    def action() -> None:
+        for key in keys:
+            expect("node", _pairs_below(_ask(http, "PUT", key, value=value)), [(key, value)])
+
+    return action
+
+
+def snapshot(server: Server, case: Case) -> Action:
+    """Upstream's snapshot has no v2 keys."""
+    grpc, key = server.grpc(case), case.stored[-1][0]
+    return lambda: expect("presence of the last key", key in read_snapshot(grpc), True)
+
+
 def at_once(server: Server, case: Case, method: str) -> Action:
     """Send one request on each of many connections, and then read the answers."""
     connections = [server.http(case) for _ in range(CONNECTIONS)]
@@ -144,7 +163,9 @@ ROWS: Final = (
     Row("v2-get-concurrent", KEYS, "keys", filled, partial(at_once, method="GET"), peers=UPSTREAM_V2),
     Row("v2-list", KEYS, "keys", filled, whole, peers=UPSTREAM_V2),
     Row("v2-list-sorted", KEYS, "keys", filled, partial(whole, is_sorted="true"), peers=UPSTREAM_V2, is_sort=True),
+    Row("v2-snapshot", KEYS, "keys", filled, snapshot, peers=NO_PEER),
     Row("v2-set", 50, "keys", writable, set_keys, Cost.WRITES, UPSTREAM_V2),
+    Row("v2-set-large", 1_000, "bytes", writable, set_large, Cost.WRITES, UPSTREAM_V2),
     Row("v2-set-concurrent", 100, "keys", writable, partial(at_once, method="PUT"), Cost.WRITES, UPSTREAM_V2),
     Row("v2-set-ttl", 30, "keys", writable, partial(set_keys, ttl=3600), Cost.WRITES, UPSTREAM_V2),
     Row("v2-swap", 30, "swaps", writable, swap, Cost.WRITES, UPSTREAM_V2),

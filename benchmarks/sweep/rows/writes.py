@@ -26,7 +26,7 @@ def puts(server: Server, case: Case, at_once: int = 1) -> Action:
 
 
 def large_pairs(case: Case) -> list[Pair]:
-    return [(key, case.shape.text(case.size)) for key, _ in case.shape.pairs(LARGE_PUTS, case.prefix)]
+    return [(key, case.shape.value(case.size)) for key, _ in case.shape.pairs(LARGE_PUTS, case.prefix)]
 
 
 def large_puts(server: Server, case: Case) -> Action:
@@ -142,6 +142,7 @@ ROWS: Final = (
     Row("grpc-txn-nested", 10, "nested txns", writable, nested, Cost.WRITES),
     Row("grpc-delete", 200, "deletions", writable, deletes, Cost.WRITES),
     Row("grpc-delete-prefix", 1_000, "keys", writable, delete_prefix, Cost.WRITES),
+    Row("grpc-delete-prefix-large", 100, "keys", writable, delete_prefix, Cost.WRITES, has_large_values=True),
     Row("grpc-compact", 1_000, "keys", separate, compact, Cost.WRITES),
     Row("grpc-defragment", 5_000, "keys", filled, defragment, Cost.WRITES),
 )

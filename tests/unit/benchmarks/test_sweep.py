@@ -2,7 +2,7 @@
 
 import shutil
 import sys
-from contextlib import ExitStack
+from contextlib import ExitStack, contextmanager
 from dataclasses import replace
 from itertools import repeat
 from pathlib import Path
@@ -11,6 +11,8 @@ import pytest
 
 from benchmarks import environments
 from benchmarks.member import REPOSITORY
+from benchmarks.process import BenchError
+from benchmarks.sweep import __main__ as sweep
 from benchmarks.sweep import manual, report
 from benchmarks.sweep.__main__ import main
 from benchmarks.sweep.measure import Result, measure
@@ -131,6 +133,37 @@ def test_a_whole_sweep_writes_its_pages(tmp_path):
     assert "| health and metrics | 4 | 0.50 |" in page.read_text()
     assert "Behind: 1." in (tmp_path / "benchmarks/SWEEP.md").read_text()
     assert (tmp_path / "benchmarks/SWEEP.md").read_text().count("\n| ") == len(ROWS) + 2
+
+
+def test_a_failed_row_costs_no_other_result(monkeypatch, capsys):
+    @contextmanager
+    def start_server():
+        yield (server := Clock())
+        if server.seconds < 0:
+            raise BenchError("the server ended with 1")
+
+    def work(server, case):
+        def action():
+            assert server.seconds >= 0
+            server.seconds += 1
+
+        return action
+
+    def crash(server, case):
+        server.seconds = -1
+        raise TypeError("a mistake")
+
+    def row(name, prepare):
+        return Row(name, 1, "", lambda case: case.lab.share("server", start_server), prepare, Cost.START)
+
+    published = []
+    monkeypatch.setattr(sweep, "TABLES", [[row("before", work), row("failing", crash), row("after", work)]])
+    monkeypatch.setattr(sweep.signal, "signal", lambda *arguments: None)
+    monkeypatch.setattr(manual, "publish", lambda results, *rest: published.extend(results))
+
+    assert main(["--write"]) == 1
+    assert [one.failure for one in published] == ["", "TypeError('a mistake')", ""]
+    assert "Starts: before 1.00 / 1.00; after 1.00 / 1.00." in capsys.readouterr().out
 
 
 @pytest.mark.parametrize("arguments", [["--only=nothing"], ["--only=("], ["--write", "--only=v2"]])
