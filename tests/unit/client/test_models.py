@@ -235,6 +235,44 @@ def test_a_text_stays_a_text_if_its_validator_needs_another_field():
     assert convert(Message, {"body": '{"from": "HOST"}'}).body == '{"from": "a"}'
 
 
+def parse_scaled(text, info):
+    return [number * info.data["factor"] for number in json.loads(text)]
+
+
+def scale(numbers, info):
+    return [int(number) * info.data["factor"] for number in numbers]
+
+
+def split_suffixed(value, info):
+    suffix = str(info.data["factor"])
+    return [item + suffix for item in (value.split(",") if isinstance(value, str) else value)]
+
+
+class Scaled(pydantic.BaseModel):
+    factor: int = 10
+    plain_text: Annotated[list[int], pydantic.PlainValidator(parse_scaled)] = []
+    plain_parsed: Annotated[list[int], pydantic.PlainValidator(scale)] = []
+    before_text: Annotated[list[int], pydantic.BeforeValidator(parse_scaled)] = []
+    before_parsed: Annotated[list[int], pydantic.BeforeValidator(scale)] = []
+    names: Annotated[list[str], pydantic.BeforeValidator(split_suffixed)] = []
+
+
+SCALED = ["plain_text", "plain_parsed", "before_text", "before_parsed"]
+
+
+@pytest.mark.parametrize("fields", [*([name] for name in SCALED), SCALED])
+def test_a_validator_that_needs_another_field_gets_json_in_the_form_that_it_takes(fields):
+    found = convert(Scaled, dict.fromkeys(fields, "[1, 2]"))
+
+    assert [getattr(found, name) for name in fields] == [[10, 20]] * len(fields)
+
+
+def test_a_validator_that_needs_another_field_does_not_split_json():
+    assert convert(Scaled, {"names": '["a", "b"]'}).names == ["a10", "b10"]
+    with pytest.raises(InvalidSettings, match="names"):
+        convert(Scaled, {"names": '["a", 2]'})
+
+
 def test_json_with_a_wrong_item_is_not_split_as_a_text():
     with pytest.raises(InvalidSettings, match="valid string"):
         read(Commas, '["a", 2]')

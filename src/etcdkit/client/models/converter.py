@@ -6,16 +6,19 @@ No error shows a value, or has a cause that does: a value may be a secret.
 from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import is_dataclass
+from itertools import combinations, islice
 from typing import Final
 
 from etcdkit.client.errors import InvalidSettings
 from etcdkit.client.log import visible_logger
-from etcdkit.client.models.reader import Folder, Key, Reader, nest
+from etcdkit.client.models.reader import Folder, Key, Reader, break_json, nest
 from etcdkit.client.models.shape import Shape, spell
 
 PROBLEMS_SHOWN_MAX: Final = 5
 # To find the key at which a validator raises, the model is validated once for each entry of a folder up to this size.
 SEARCHED_ENTRIES_MAX: Final = 200
+# Enough for all combinations of six keys whose validators need other fields.
+FORM_TRIALS_MAX: Final = 64
 
 
 class Converter[Model]:
@@ -41,9 +44,12 @@ class Converter[Model]:
 
         from etcdkit.client.models.problems import describe_all
 
-        reader = Reader()
-        data = self._read(reader, nest(values))
+        root, reader = nest(values), Reader()
+        data = self._read(reader, root)
         self._warn_of(reader.misspelled)
+        if reader.other_forms:
+            reader = Reader(self._choose_forms(root, reader.other_forms))
+            data = self._read(reader, root)
         try:
             model = self._validate(data)
         except ValidationError as error:
@@ -55,6 +61,24 @@ class Converter[Model]:
                 return model
             problems = {}
         raise self._error(problems | reader.problems)  # outside of `except`, so that it has no context with a value
+
+    def _choose_forms(self, root: Key, other_forms: Mapping[str, object]) -> Mapping[str, object]:
+        """Return the other forms with which the model is valid; none if it is valid without them, or never."""
+        counts = dict.fromkeys((0, len(other_forms), *range(len(other_forms))))  # validators are often all alike
+        choices = (dict(some) for count in counts for some in combinations(other_forms.items(), count))
+        for chosen in islice(choices, FORM_TRIALS_MAX):
+            if self._is_valid(root, chosen):
+                broken = ({name: break_json(text)} for name, text in chosen.items() if isinstance(text, str))
+                if not any(self._is_valid(root, chosen | one) for one in broken):
+                    return chosen
+        return {}
+
+    def _is_valid(self, root: Key, chosen: Mapping[str, object]) -> bool:
+        try:
+            self._validate(self._read(Reader(chosen), root))
+        except Exception:
+            return False
+        return True
 
     def _read(self, reader: Reader, root: Key) -> Folder:
         if not self._shape.models:  # a RootModel of a dictionary

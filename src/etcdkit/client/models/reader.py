@@ -4,7 +4,8 @@ Rules
   * The key `db/port` is the field `db.port`. A key without a field is left out.
   * A value is JSON if its field can be a collection or a model, and it is such an array or object.
   * A field with a validator of the program may take other forms than its type does. It gets the keys below it as a
-    dictionary. It gets JSON parsed or as text, whichever it accepts.
+    dictionary. It gets JSON parsed or as text, whichever it accepts. If it accepts neither without the other fields,
+    the converter tries both in the whole model.
   * A text keeps its bytes. All other values lose their final line end, which `echo` and editors add.
   * What the data does not say of a nested model comes from its field's default. So do the other entries of a
     dictionary whose entries are separate keys. One key never resets its neighbours.
@@ -16,6 +17,7 @@ import json
 import re
 from collections.abc import Mapping
 from contextlib import suppress
+from copy import deepcopy
 from datetime import timedelta
 from typing import Final
 
@@ -67,7 +69,10 @@ def nest(values: Mapping[str, bytes]) -> Key:
 class Reader:
     """For one conversion."""
 
-    def __init__(self) -> None:
+    def __init__(self, chosen: Mapping[str, object] = frozendict()) -> None:
+        """`chosen` has values that replace those of `other_forms`' keys."""
+        self._chosen = chosen
+        self.other_forms: dict[str, object] = {}  # of JSON that a validator may take instead: as text, or parsed
         self.problems: dict[str, str] = {}  # by the names of keys
         self.misspelled: dict[str, str] = {}  # keys without a field, and the name that was probably meant
 
@@ -144,13 +149,12 @@ class Reader:
         value = self._read_by_type(name, text, shape, default)
         if shape.has_own_validator and text.lstrip().startswith(("[", "{")) and not shape.accepts(value):
             with suppress(ValueError, RecursionError):
-                if isinstance(value, str):
-                    parsed = json.loads(text)
-                    # A validator that needs other fields accepts neither form here, so the type decides.
-                    return value if shape.is_text and not shape.accepts(parsed) else parsed
-                # The validator parses JSON itself. One that also takes broken JSON would only cut the text in pieces.
-                if shape.accepts(text) and not shape.accepts(text.rstrip()[:-1]):
-                    return text
+                other = json.loads(text) if isinstance(value, str) else text
+                if not shape.accepts(other):
+                    self.other_forms[name] = other
+                    return deepcopy(self._chosen.get(name, value))  # a validator may change its argument
+                if other is not text or not shape.accepts(break_json(text)):
+                    return other
         return value
 
     def _read_by_type(self, name: str, text: str, shape: Shape, default: object) -> object:
@@ -167,6 +171,11 @@ class Reader:
         for field in model.fields:
             if _simplify(name) in map(_simplify, (*field.names, field.attribute)):
                 self.misspelled[key.name] = key.name.removesuffix(name) + field.names[0]
+
+
+def break_json(text: str) -> str:
+    """A validator that also takes the result does not parse JSON: it would only cut the text in pieces."""
+    return text.rstrip()[:-1]
 
 
 def _read_json(value: object, shape: Shape, default: object) -> object:
