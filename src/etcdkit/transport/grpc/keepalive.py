@@ -11,14 +11,14 @@ Rules
 Upstream: grpc-go, keepalive.ClientParameters.
 """
 
+__lazy_modules__ = ["etcdkit.transport.http2.client_interface"]  # only for annotations
+
 from math import inf
 from time import monotonic
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from etcdkit.base.display.reprs import describe
-
-if TYPE_CHECKING:
-    from etcdkit.transport.http2.client_interface import Http2Endpoint, Http2Session
+from etcdkit.transport.http2.client_interface import Http2Endpoint, Http2Session
 
 # grpc-go's: shorter times between pings are raised to this one.
 PING_SECONDS_MIN: Final = 10.0
