@@ -6,6 +6,7 @@ import yaml
 
 from etcdkit.base.version import RELEASE
 from tools.compiled import REPOSITORY
+from tools.gate_steps import STEPS
 
 
 def test_the_changelog_has_one_section_with_the_steps_first() -> None:
@@ -21,6 +22,7 @@ def test_the_changelog_has_one_section_with_the_steps_first() -> None:
 
 def test_the_workflows_name_targets_that_exist() -> None:
     targets = set(re.findall(r"^([\w-]+):", (REPOSITORY / "Makefile").read_text(), re.MULTILINE))
+    targets |= {f"step ARGS={name}" for name in STEPS}
     named = set()
     for path in (REPOSITORY / ".github" / "workflows").iterdir():
         for job in yaml.safe_load(path.read_text())["jobs"].values():
