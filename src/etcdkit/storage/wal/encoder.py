@@ -9,7 +9,6 @@ Every put passes through here, so `encode` joins bytes and creates no object per
 Upstream: WAL.Save and WAL.cut in server/wal/wal.go, raft.MustSync.
 """
 
-import struct
 from typing import Final
 
 import google_crc32c
@@ -21,23 +20,15 @@ from etcdkit.storage.wal.names import SegmentName
 from etcdkit.storage.wal.record import (
     CRC,
     ENTRY,
-    FRAME_FLAGS,
     LAST_OF_WRITE,
     METADATA,
-    PADDING,
-    SHORT_VARINTS,
     SNAPSHOT,
     STATE,
     WalSnapshot,
-    encode_frame,
-    frame_parts,
+    add_frame,
     next_write_number,
 )
 
-# The frame's length, _ENTRY_HEAD, a CRC as a varint of five bytes, and the tag of the data.
-_FRAME_HEAD: Final = struct.Struct("<Q3sIBc").pack
-_ENTRY_HEAD: Final = b"\x08\x02\x10"
-_SHORT: Final = SHORT_VARINTS
 _extend_crc: Final = google_crc32c.extend
 
 
@@ -107,15 +98,16 @@ class Encoder:
         if entries:
             must_sync = True
             self._check_entries(entries)
-            self._encode_entries(entries, parts, is_end=not has_state)
+            self._add_entries(parts, entries, is_end=not has_state)
         if hard_state is not None and has_state:
             known = self.hard_state
             self._check_hard_state(hard_state)
             must_sync = must_sync or hard_state.term != known.term or hard_state.vote != known.vote
             # While this hard state waited for the disk, `encode_commit` may have recorded a newer commit.
-            commit = max(hard_state.commit, known.commit)
-            parts.append(self._encode_hard_state(HardState(hard_state.term, hard_state.vote, commit), must_sync))
-        return self._finish(b"".join(parts), must_sync, may_cut=True)
+            if hard_state.commit < known.commit:
+                hard_state = HardState(hard_state.term, hard_state.vote, known.commit)
+            self._add_hard_state(parts, hard_state, must_sync)
+        return self._finish(parts, must_sync, may_cut=True)
 
     def encode_commit(self, applied_index: int, must_sync: bool = False) -> WalBatch | None:
         """Return the batch that records `applied_index` as committed; None if it is recorded or beyond the log's end.
@@ -126,15 +118,18 @@ class Encoder:
         known = self.hard_state
         if not known.commit < applied_index <= self.last_index:
             return None
-        record = self._encode_hard_state(HardState(known.term, known.vote, applied_index), must_sync)
-        return self._finish(record, must_sync, may_cut=True)
+        parts: list[bytes] = []
+        self._add_hard_state(parts, HardState(known.term, known.vote, applied_index), must_sync)
+        return self._finish(parts, must_sync, may_cut=True)
 
     def encode_snapshot(self, snapshot: WalSnapshot) -> WalBatch:
         """Return the batch that records a snapshot. Write it only after the snapshot itself is durable."""
         if snapshot.index and snapshot.conf_state is None:
             raise InvariantError(f"wal: a snapshot record needs its conf_state: {snapshot}")
         self.last_index = max(self.last_index, snapshot.index)
-        return self._finish(self._encode_record(SNAPSHOT, snapshot.encode(), True), must_sync=True, may_cut=False)
+        parts: list[bytes] = []
+        self._add_record(parts, SNAPSHOT, snapshot.encode(), True)
+        return self._finish(parts, must_sync=True, may_cut=False)
 
     def encode_cut(self) -> WalBatch:
         """Return the batch that ends the segment, however short it is."""
@@ -144,10 +139,12 @@ class Encoder:
 
     def encode_segment_head(self) -> bytes:
         """Return the first records of a segment. An empty hard state is left out."""
-        head = encode_frame(CRC, self.crc, None, self.marks) + self._encode_record(METADATA, self.metadata)
+        parts: list[bytes] = []
+        add_frame(parts, CRC, self.crc, None, self.marks)
+        self._add_record(parts, METADATA, self.metadata, False)
         if not self.hard_state.is_empty():
-            head += self._encode_record(STATE, self.hard_state.encode())
-        return head
+            self._add_record(parts, STATE, self.hard_state.encode(), False)
+        return b"".join(parts)
 
     def _check_entries(self, entries: list[Entry]) -> None:
         first, last = entries[0].index, entries[-1].index
@@ -166,63 +163,34 @@ class Encoder:
         if state.commit > self.last_index:
             raise InvariantError(f"wal: commit {state.commit} is beyond the last entry {self.last_index}")
 
-    def _encode_entries(self, entries: list[Entry], parts: list[bytes], *, is_end: bool) -> None:
-        """Append the framed records of `entries` to `parts`; `is_end`: they are the last records of their write."""
-        crc = self.crc
-        term = kind = -1
-        prefix = b""
-        marks = self.marks
-        flags = FRAME_FLAGS[marks]
-        last = entries[-1] if is_end else None
+    def _add_entries(self, parts: list[bytes], entries: list[Entry], *, is_end: bool) -> None:
+        """`is_end`: they are the last records of their write."""
+        last = entries[-1]
         for entry in entries:
-            if entry is last:
-                marks = self._last_marks()
-                flags = FRAME_FLAGS[marks]
-            if entry.term != term or entry.type != kind:
-                prefix = _encode_entry_prefix(entry)
-                term, kind = entry.term, entry.type
-            index = entry.index
-            data = entry.data
-            size = len(data)
-            if size:
-                # The same bytes as Entry.encode().
-                body = b'%b%b"%b%b' % (prefix, encode_varint(index), encode_varint(size), data)
-            else:
-                body = _encode_rare_entry(entry)
-            crc = _extend_crc(crc, body)
-            size = len(body)
-            if crc >= 1 << 28 and size < 16384:
-                size_bytes = _SHORT[size]
-                length = 9 + len(size_bytes) + size
-                head = _FRAME_HEAD(length | flags[length & 7], _ENTRY_HEAD, _spread_varint(crc), crc >> 28, b"\x1a")
-                parts.append(head)
-                parts.append(size_bytes)
-                parts.append(body)
-                parts.append(PADDING[length & 7])
-            else:
-                parts += frame_parts(ENTRY, crc, body, marks)
-        self.crc = crc
-        self.last_index = entries[-1].index
+            if entry.type and not entry.data:
+                raise InvariantError(f"wal: entry {entry.index} changes the configuration, but has no data")
+            self._add_record(parts, ENTRY, entry.encode(), is_end and entry is last)
+        self.last_index = last.index
 
-    def _encode_hard_state(self, state: HardState, is_synced_end: bool) -> bytes:
+    def _add_hard_state(self, parts: list[bytes], state: HardState, is_synced_end: bool) -> None:
         known = self.hard_state
         if state.term != known.term or state.vote != known.vote or not self._state_head:
             self._state_head = state.encode_head()
         self.hard_state = state
-        return self._encode_record(STATE, self._state_head + encode_varint(state.commit), is_synced_end)
+        self._add_record(parts, STATE, self._state_head + encode_varint(state.commit), is_synced_end)
 
-    def _encode_record(self, record_type: int, data: bytes, is_synced_end: bool = False) -> bytes:
-        """Return a framed record; `is_synced_end`: it is the last one of a write that is synced."""
+    def _add_record(self, parts: list[bytes], record_type: int, data: bytes, is_synced_end: bool) -> None:
+        """Append a framed record to `parts`; `is_synced_end`: it is the last one of a write that is synced."""
         self.crc = _extend_crc(self.crc, data)
-        return encode_frame(record_type, self.crc, data, self._last_marks() if is_synced_end else self.marks)
+        add_frame(parts, record_type, self.crc, data, self._last_marks() if is_synced_end else self.marks)
 
     def _last_marks(self) -> int:
         """Return the marks of the last record of a write that is synced before the next one begins."""
         return self.marks | LAST_OF_WRITE if self._is_synced else self.marks
 
-    def _finish(self, data: bytes, must_sync: bool, may_cut: bool) -> WalBatch:
+    def _finish(self, parts: list[bytes], must_sync: bool, may_cut: bool) -> WalBatch:
         """Number the batch, and end the segment if it is long enough."""
-        offset = self.offset
+        data, offset = b"".join(parts), self.offset
         self.offset += len(data)
         self.number += 1
         if must_sync:
@@ -239,20 +207,3 @@ class Encoder:
         head = self.encode_segment_head()
         self.offset = len(head)
         return Cut(end, name, head)
-
-
-def _spread_varint(value: int) -> int:
-    """Return the first four bytes of a longer varint, little-endian. For random values, tables would miss the cache."""
-    groups = (value & 0x7F) | (value << 1 & 0x7F00) | (value << 2 & 0x7F_0000) | (value << 3 & 0x7F00_0000)
-    return groups | 0x8080_8080
-
-
-def _encode_entry_prefix(entry: Entry) -> bytes:
-    """Return an entry's bytes up to its index."""
-    return b"\x08%b\x10%b\x18" % (encode_varint(entry.type), encode_varint(entry.term))
-
-
-def _encode_rare_entry(entry: Entry) -> bytes:
-    if entry.type and not entry.data:
-        raise InvariantError(f"wal: entry {entry.index} changes the configuration, but has no data")
-    return entry.encode()

@@ -47,8 +47,8 @@ MARKS_SHIFT: Final = 3  # position of the marks in the top byte
 PAD_MASK: Final = 0x87  # the other bits of the top byte
 # Indexed by length % 8: the length field's top byte without marks, and the padding itself.
 PAD_TOP_BYTE: Final = [0] + [0x80 | 8 - n for n in range(1, 8)]
-# Indexed by marks, then by length % 8: the value to add to the length.
-FRAME_FLAGS: Final = [[(top | marks << MARKS_SHIFT) << 56 for top in PAD_TOP_BYTE] for marks in range(16)]
+# Indexed by marks * 8 + length % 8: the whole top byte.
+_TOP_BYTES: Final = [bytes([top | marks << MARKS_SHIFT]) for marks in range(16) for top in PAD_TOP_BYTE]
 PADDING: Final = [b"\0" * (-n % 8) for n in range(8)]
 
 # The varints of one and two bytes. The table replaces a function call per number on hot paths.
@@ -94,18 +94,29 @@ def next_write_number(marks: int) -> int:
 
 def encode_frame(record_type: int, crc: int, data: bytes | None, marks: int = 0) -> bytes:
     """Return one record in its frame; `crc` already covers `data`."""
-    return b"".join(frame_parts(record_type, crc, data, marks))
+    parts: list[bytes] = []
+    add_frame(parts, record_type, crc, data, marks)
+    return b"".join(parts)
 
 
-def frame_parts(record_type: int, crc: int, data: bytes | None, marks: int) -> list[bytes]:
-    """Return the frame in parts, so that large data is not copied."""
-    head = b"\x08%b\x10%b" % (encode_varint(record_type), encode_varint(crc))
+def add_frame(parts: list[bytes], record_type: int, crc: int, data: bytes | None, marks: int) -> None:
+    """The same in parts, so that large data is not copied."""
     if data is None:
-        data = b""
+        data, fields = b"", b"\x08%b\x10%b" % (SHORT_VARINTS[record_type], _encode_crc(crc))
     else:
-        head += b"\x1a" + encode_varint(len(data))
-    length = len(head) + len(data)
-    return [(length | FRAME_FLAGS[marks][length & 7]).to_bytes(8, "little"), head, data, PADDING[length & 7]]
+        fields = b"\x08%b\x10%b\x1a%b" % (SHORT_VARINTS[record_type], _encode_crc(crc), encode_varint(len(data)))
+    length = len(fields) + len(data)
+    parts.append(b"%b%b%b" % (length.to_bytes(7, "little"), _TOP_BYTES[marks * 8 + (length & 7)], fields))
+    parts.append(data)
+    parts.append(PADDING[length & 7])
+
+
+def _encode_crc(crc: int) -> bytes:
+    """Return its varint. Most have five bytes, which `encode_varint` would join from three parts."""
+    if crc < 1 << 28:
+        return encode_varint(crc)
+    low = (crc & 0x7F) | (crc & 0x3F80) * 2 | (crc & 0x1F_C000) * 4 | (crc & 0xFE0_0000) * 8
+    return ((crc >> 28) * (1 << 32) | low | 0x8080_8080).to_bytes(5, "little")
 
 
 def decode_entry(data: bytes) -> Entry:

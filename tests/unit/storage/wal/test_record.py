@@ -1,5 +1,5 @@
 import pytest
-from hypothesis import given
+from hypothesis import example, given
 from hypothesis import strategies as st
 
 from etcdkit.base.varint import encode_varint
@@ -95,6 +95,9 @@ def test_what_is_no_snapshot_note_is_refused(data: bytes) -> None:
         record.decode_snapshot(data)
 
 
+@example(2, (1 << 28) - 1, b"x")
+@example(2, 1 << 28, b"x")
+@example(2, (1 << 32) - 1, b"x")
 @given(st.integers(1, 5), st.integers(0, (1 << 32) - 1), st.binary(min_size=1, max_size=400))
 def test_a_frame_is_go_s_record_padded_to_eight_bytes(kind: int, crc: int, data: bytes) -> None:
     frame = record.encode_frame(kind, crc, data)
