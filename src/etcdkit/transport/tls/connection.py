@@ -29,10 +29,22 @@ from etcdkit.transport.dial.reasons import logged_reason
 from etcdkit.transport.host_names import look_up
 
 _WantRead: Final = ssl.SSLWantReadError
-_Plain: Final = ssl.SSLObject
 # The size limit of a TLS record; OpenSSL returns at most one record at a time.
 READ_BYTES: Final = 16 * 1024
 HANDSHAKE_SECONDS = 10.0  # not Final, so that tests can change it in the compiled module
+
+
+class _Records:
+    """The methods that each record passes. To look them up each time took a fifth as long as OpenSSL's work."""
+
+    def __init__(self, tls: ssl.SSLObject, incoming: ssl.MemoryBIO, outgoing: ssl.MemoryBIO, raw: Any) -> None:
+        self.has_own_buffer = not isinstance(tls, ssl.SSLObject)  # pyOpenSSL has one
+        inner: Any = getattr(tls, "_sslobj", tls)  # the methods of SSLObject only call these
+        self.decrypt: Callable[[int], bytes] = inner.read
+        self.encrypt: Any = inner.write
+        self.feed: Any = incoming.write
+        self.take_output: Any = outgoing.read
+        self.send: Any = raw.write
 
 
 class TlsConnection(asyncio.Protocol):
@@ -48,6 +60,7 @@ class TlsConnection(asyncio.Protocol):
         self._incoming = ssl.MemoryBIO()
         self._outgoing = ssl.MemoryBIO()
         self._tls: ssl.SSLObject | None = None
+        self._records: _Records | None = None  # From the end of the handshake until the connection is lost.
         self._app: Any = None  # Invariant: not None <=> the handshake has succeeded.
         self._common_name: str | None = None  # That of the other side's certificate.
         self._timer: asyncio.TimerHandle | None = None
@@ -81,8 +94,8 @@ class TlsConnection(asyncio.Protocol):
         self._start_timer()
 
     def data_received(self, data: bytes) -> None:
-        if self._app is not None:
-            self._incoming.write(data)
+        if self._records is not None:
+            self._records.feed(data)
             self._deliver()
             return
         if self._is_over:
@@ -111,7 +124,7 @@ class TlsConnection(asyncio.Protocol):
 
     def connection_lost(self, exc: BaseException | None) -> None:
         self._end_handshake(exc or EOFError("EOF"))
-        self._raw = None
+        self._raw = self._records = None
         app, self._app = self._app, None
         if app is not None:
             app.connection_lost(exc or self._broken)
@@ -190,6 +203,7 @@ class TlsConnection(asyncio.Protocol):
         certificate = self._tls.getpeercert()
         self._common_name = common_name(certificate) if certificate else None
         self._end_handshake(None)
+        self._records = _Records(self._tls, self._incoming, self._outgoing, self._raw)
         self._app = self._make_app()
         self._app.connection_made(self)
         if self._is_writing_paused and self._app is not None:
@@ -200,18 +214,17 @@ class TlsConnection(asyncio.Protocol):
 
     def _deliver(self) -> None:
         """Pass on received data, while the application reads."""
-        tls, incoming = self._tls, self._incoming
-        assert tls is not None
+        records, incoming = self._records, self._incoming
+        assert records is not None
         try:
             while not (self._is_paused or self._is_closing) and self._app is not None:
-                data = tls.read(READ_BYTES)
+                data = records.decrypt(READ_BYTES)
                 if not data:
                     self._on_end()
                     break
                 self._app.data_received(data)
                 # This was the end of a record and nothing follows: another read would only raise an exception.
-                # pyOpenSSL has a buffer of its own.
-                if len(data) < READ_BYTES and not (incoming.pending or incoming.eof) and isinstance(tls, _Plain):
+                if len(data) < READ_BYTES and not (records.has_own_buffer or incoming.pending or incoming.eof):
                     break
         except _WantRead:
             pass
@@ -245,10 +258,10 @@ class TlsConnection(asyncio.Protocol):
         return self._app  # type: ignore[no-any-return]
 
     def write(self, data: bytes | bytearray | memoryview) -> None:
-        if self._raw is None or self._is_closing or self._tls is None or not data:
-            return
-        self._tls.write(data)
-        self._raw.write(self._outgoing.read())
+        records = self._records
+        if records is not None and data and not self._is_closing:
+            records.encrypt(data)
+            records.send(records.take_output())
 
     def writelines(self, list_of_data: Any) -> None:
         self.write(b"".join(list_of_data))
