@@ -84,6 +84,7 @@ class ObservedServer(Server):
     async def start(self, listener: ApiListener) -> None:
         await super().start(listener)
         self.raft_loop._reads = self.observer.reads
+        self.raft_loop.after_raft_turn = self._after_raft_turn
 
     def _build_raft_loop(self, loop: asyncio.AbstractEventLoop, applier: EntryApplier) -> RaftLoop:
         self.applier = ReportingApplier(applier, self._context.history, self.member_id, self.backend, self.state)
@@ -100,10 +101,18 @@ class ObservedServer(Server):
             check_quorum=settings.check_quorum,
         )
 
-    def after_turn(self, applied_index: int) -> None:
+    def after_turn(self, applied_index: int) -> bool:
         self.applier.end_turn()
         self.observer.look()  # first: the end of the turn may cut entries from the log
-        super().after_turn(applied_index)
+        wants_next = super().after_turn(applied_index)
+        self._check_turn()
+        return wants_next
+
+    def _after_raft_turn(self) -> None:
+        self.observer.look()
+        self._check_turn()
+
+    def _check_turn(self) -> None:
         self.observer.on_turn_end()
         self._context.history.access.look(self.member_id, self.auth, self.settings.behavior.name)
         # They read all progress and the log's tail. What breaks them stays broken for many turns.

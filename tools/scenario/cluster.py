@@ -5,7 +5,6 @@ appends the data of every applied entry; the leader can send any state of its hi
 """
 
 from dataclasses import dataclass, field, replace
-from typing import Any
 
 from etcdkit.pb import raft_pb2
 from etcdkit.pb.raft_values import (
@@ -39,24 +38,11 @@ class NoChance:
         return stop - 1
 
 
-class HistoryStorage:
-    """A log whose snapshot is always the latest applied state."""
-
-    def __init__(self) -> None:
-        self._log = MemoryStorage()  # it is compiled, so it cannot be a base class
-        self.history: list[Snapshot] = []
-
-    def __getattr__(self, name: str) -> Any:
-        return getattr(self._log, name)
-
-    def snapshot(self) -> Snapshot:
-        return self.history[-1] if self.history else self._log.snapshot()
-
-
 @dataclass(slots=True)
 class Node:
     config: RaftConfig
-    storage: HistoryStorage
+    storage: MemoryStorage
+    history: list[Snapshot]  # the applied states; the latest is the snapshot for other nodes
     raw: RawNode
     append_work: list[Message] = field(default_factory=list)
     apply_work: list[Message] = field(default_factory=list)
@@ -102,15 +88,15 @@ class Cluster:
     # Nodes
 
     def add_node(self, template: RaftConfig, snapshot: Snapshot) -> None:
-        storage = HistoryStorage()
+        storage = MemoryStorage()
         if snapshot.conf_state != ConfState() or snapshot.index or snapshot.data:
             if snapshot.index <= 1:
                 raise ScriptError("index must be specified as > 1 due to bootstrap")
             snapshot.term = 1
             storage.apply_snapshot(snapshot)
-        storage.history.append(snapshot)
-        config = replace(template, id=len(self.nodes) + 1, storage=storage)
-        self.nodes.append(Node(config, storage, RawNode(config)))
+        history = [snapshot]
+        config = replace(template, id=len(self.nodes) + 1, storage=storage, get_snapshot=lambda: history[-1])
+        self.nodes.append(Node(config, storage, history, RawNode(config)))
 
     # Ready
 
@@ -166,18 +152,18 @@ class Cluster:
             if entries:
                 raise ScriptError("can't apply snapshot and entries at the same time")
             node.storage.apply_snapshot(snapshot)
-            node.storage.history.append(snapshot)
+            node.history.append(snapshot)
         node.storage.append(entries)
 
     def _apply(self, node: Node, entries: list[Entry]) -> None:
         for entry in entries:
-            last = node.storage.history[-1]
+            last = node.history[-1]
             conf_state = last.conf_state
             update = entry.data
             if entry.type != ENTRY_NORMAL:
                 conf_state = node.raw.apply_conf_change(entry)
                 update = _change_context(entry)
-            node.storage.history.append(Snapshot(last.data + update, entry.index, entry.term, conf_state))
+            node.history.append(Snapshot(last.data + update, entry.index, entry.term, conf_state))
 
     # Messages
 
@@ -213,7 +199,7 @@ class Cluster:
             to=receiver,
             from_=sender.id,
             term=sender.raw.basic_status().term,
-            snapshot=sender.storage.snapshot(),
+            snapshot=sender.history[-1],
         )
         self.messages.append(message)
         self.output.write(describe_message(message))

@@ -284,14 +284,14 @@ class Message:
         self.term = term
         self.log_term = log_term
         self.index = index
-        self.entries = entries or []
+        self.entries = entries or NO_ENTRIES
         self.commit = commit
         self.vote = vote
         self.snapshot = snapshot
         self.reject = reject
         self.reject_hint = reject_hint
         self.context = context
-        self.responses = responses or []
+        self.responses = responses or NO_MESSAGES
 
     def __repr__(self) -> str:
         name = raft_pb2.MessageType.Name(self.type)  # type: ignore[arg-type]
@@ -335,6 +335,7 @@ class Message:
         over the network. An unknown type becomes MsgHup, which no member may send.
         """
         message = Message(0)
+        entries: list[Entry] = []
         snapshot_start = snapshot_end = 0
         field = FieldReader(data, 0, len(data))
         while field.read():
@@ -352,7 +353,7 @@ class Message:
             elif tag == _INDEX:
                 message.index = field.number
             elif tag == _ENTRIES:
-                message.entries.append(Entry.decode_part(data, field.start, field.end))
+                entries.append(Entry.decode_part(data, field.start, field.end))
             elif tag == _COMMIT:
                 message.commit = field.number
             elif tag == _SNAPSHOT:
@@ -363,6 +364,7 @@ class Message:
                 message.reject_hint = field.number
             elif tag == _CONTEXT:
                 message.context = field.content()
+        message.entries = entries
         if message.type == _MSG_SNAP:
             message.snapshot = Snapshot.from_pb(raft_pb2.Snapshot.FromString(data[snapshot_start:snapshot_end]))
         return message
@@ -407,6 +409,11 @@ class Message:
             context=message.context,
             responses=[Message.from_pb(response) for response in message.responses],
         )
+
+
+# Most messages have neither, and share these. Never change them.
+NO_ENTRIES: Final[list[Entry]] = []
+NO_MESSAGES: Final[list[Message]] = []
 
 
 @lru_cache(maxsize=64)

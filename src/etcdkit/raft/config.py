@@ -3,13 +3,15 @@
 The defaults are those of etcd's server (server/etcdserver/raft.go), if it sets any.
 """
 
+from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Final, Protocol
 
 from etcdkit.base.rng import Random
+from etcdkit.pb.raft_values import Snapshot
 from etcdkit.raft.constants import LOCAL_THREADS, NO_MEMBER
 from etcdkit.raft.sizes import NO_LIMIT
-from etcdkit.raft.storage import Storage
+from etcdkit.raft.storage import MemoryStorage
 
 # Reads confirmed by a round of heartbeats, or by the leader's lease (trusting the clocks).
 SAFE: Final = 0
@@ -54,9 +56,11 @@ class RaftConfig:
     id: int
     election_tick: int
     heartbeat_tick: int
-    storage: Storage
+    storage: MemoryStorage
     rng: Random
     logger: Logger = SILENT
+    # Returns the snapshot for a member that is behind, or raises SnapshotTemporarilyUnavailable. None: the storage's.
+    get_snapshot: Callable[[], Snapshot] | None = None
     # The last entry that the state machine already holds: raft does not hand it out again.
     applied: int = 0
     # True: appends and applies are messages to LOCAL_APPEND_THREAD and LOCAL_APPLY_THREAD, and the caller steps their

@@ -77,47 +77,49 @@ LOCAL_APPEND_THREAD: Final = (1 << 64) - 1
 LOCAL_APPLY_THREAD: Final = (1 << 64) - 2
 LOCAL_THREADS: Final = (LOCAL_APPEND_THREAD, LOCAL_APPLY_THREAD)
 
-LOCAL_MESSAGES: Final = frozenset(
-    {
-        MSG_HUP,
-        MSG_BEAT,
-        MSG_UNREACHABLE,
-        MSG_SNAP_STATUS,
-        MSG_CHECK_QUORUM,
-        MSG_STORAGE_APPEND,
-        MSG_STORAGE_APPEND_RESP,
-        MSG_STORAGE_APPLY,
-        MSG_STORAGE_APPLY_RESP,
-    }
+# The groups of messages are tuples, which compiled code searches without a call.
+LOCAL_MESSAGES: Final = (
+    MSG_HUP,
+    MSG_BEAT,
+    MSG_UNREACHABLE,
+    MSG_SNAP_STATUS,
+    MSG_CHECK_QUORUM,
+    MSG_STORAGE_APPEND,
+    MSG_STORAGE_APPEND_RESP,
+    MSG_STORAGE_APPLY,
+    MSG_STORAGE_APPLY_RESP,
 )
 
-RESPONSE_MESSAGES: Final = frozenset(
-    {
-        MSG_APP_RESP,
-        MSG_VOTE_RESP,
-        MSG_HEARTBEAT_RESP,
-        MSG_UNREACHABLE,
-        MSG_READ_INDEX_RESP,
-        MSG_PRE_VOTE_RESP,
-        MSG_STORAGE_APPEND_RESP,
-        MSG_STORAGE_APPLY_RESP,
-    }
+RESPONSE_MESSAGES: Final = (
+    MSG_APP_RESP,
+    MSG_VOTE_RESP,
+    MSG_HEARTBEAT_RESP,
+    MSG_UNREACHABLE,
+    MSG_READ_INDEX_RESP,
+    MSG_PRE_VOTE_RESP,
+    MSG_STORAGE_APPEND_RESP,
+    MSG_STORAGE_APPLY_RESP,
 )
 
 # They carry the term of their election, which is not always the sender's own.
-VOTE_MESSAGES: Final = frozenset({MSG_VOTE, MSG_VOTE_RESP, MSG_PRE_VOTE, MSG_PRE_VOTE_RESP})
+VOTE_MESSAGES: Final = (MSG_VOTE, MSG_VOTE_RESP, MSG_PRE_VOTE, MSG_PRE_VOTE_RESP)
 
 # Requests that a follower forwards to its leader. They are valid in any term, so raft gives them none.
-TERMLESS_MESSAGES: Final = frozenset({MSG_PROP, MSG_READ_INDEX})
+TERMLESS_MESSAGES: Final = (MSG_PROP, MSG_READ_INDEX)
 
 # Durable responses: they leave only after the state that they confirm is on disk.
-DURABLE_RESPONSES: Final = frozenset({MSG_APP_RESP, MSG_VOTE_RESP, MSG_PRE_VOTE_RESP})
+DURABLE_RESPONSES: Final = (MSG_APP_RESP, MSG_VOTE_RESP, MSG_PRE_VOTE_RESP)
 
 # The response types of the two vote requests.
 VOTE_ANSWERS: Final = frozendict({MSG_VOTE: MSG_VOTE_RESP, MSG_PRE_VOTE: MSG_PRE_VOTE_RESP})
 
 # Only the leader of the message's term sends these, so they show which node leads.
-LEADER_MESSAGES: Final = frozenset({MSG_APP, MSG_HEARTBEAT, MSG_SNAP})
+LEADER_MESSAGES: Final = (MSG_APP, MSG_HEARTBEAT, MSG_SNAP)
 
 # The context of a vote request after a leader transfer: the voters ignore the old leader's lease.
 CAMPAIGN_TRANSFER_CONTEXT: Final = b"CampaignTransfer"
+
+
+def is_local_thread(member_id: int) -> bool:
+    """Return whether an id of 64 bits is one of LOCAL_THREADS. Ids are long integers, so each comparison is slow."""
+    return member_id >= LOCAL_APPLY_THREAD

@@ -17,14 +17,12 @@ Upstream: raft/log.go.
 from collections import deque
 
 from etcdkit.base.invariant import EntriesLost, InvariantError
-from etcdkit.pb.raft_values import Entry, Snapshot
+from etcdkit.pb.raft_values import NO_ENTRIES, Entry, Snapshot
 from etcdkit.raft.config import Logger
 from etcdkit.raft.errors import LogCompacted, LogError, LogUnavailable
 from etcdkit.raft.sizes import NO_LIMIT, limit_size, size_bound, take_within
-from etcdkit.raft.storage import Storage
+from etcdkit.raft.storage import MemoryStorage
 from etcdkit.raft.unstable import Unstable
-
-_NOTHING: list[Entry] = []
 
 
 class RaftLog:
@@ -44,7 +42,7 @@ class RaftLog:
         "_logger",
     )
 
-    def __init__(self, storage: Storage, logger: Logger, applying_size_max: int = NO_LIMIT) -> None:
+    def __init__(self, storage: MemoryStorage, logger: Logger, applying_size_max: int = NO_LIMIT) -> None:
         first_index = storage.first_index()
         self.storage = storage
         self.last_index = storage.last_index()  # Invariant: that of the tail, else the snapshot, else the storage.
@@ -125,9 +123,6 @@ class RaftLog:
 
     def entries_from(self, index: int, max_size: int = NO_LIMIT) -> list[Entry]:
         return self.slice(index, self.last_index + 1, max_size)
-
-    def snapshot(self) -> Snapshot:
-        return self.storage.snapshot() if self.unstable.snapshot is None else self.unstable.snapshot
 
     # Growing
 
@@ -244,7 +239,7 @@ class RaftLog:
     def appliable_entries(self, allow_unstable: bool) -> list[Entry]:
         """Return the committed entries to hand out next, within the size limit."""
         if not self.has_appliable(allow_unstable):
-            return _NOTHING
+            return NO_ENTRIES
         room = self.applying_size_max - self._applying_size
         if room <= 0:
             raise InvariantError(

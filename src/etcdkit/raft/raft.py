@@ -228,7 +228,7 @@ class Raft:
         return True
 
     def subtract_uncommitted(self, entries: list[Entry]) -> None:
-        if self.config.max_uncommitted_size < NO_LIMIT and self.uncommitted_size:
+        if self.uncommitted_size:
             size = sum([len(entry.data) for entry in entries])
             # Entries of an earlier leadership were never counted.
             self.uncommitted_size = max(0, self.uncommitted_size - size)

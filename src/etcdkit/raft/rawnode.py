@@ -28,7 +28,6 @@ from etcdkit.raft.config import RaftConfig
 from etcdkit.raft.constants import (
     LEADER,
     LOCAL_MESSAGES,
-    LOCAL_THREADS,
     MSG_FORGET_LEADER,
     MSG_HUP,
     MSG_PROP,
@@ -37,6 +36,7 @@ from etcdkit.raft.constants import (
     MSG_TRANSFER_LEADER,
     MSG_UNREACHABLE,
     RESPONSE_MESSAGES,
+    is_local_thread,
 )
 from etcdkit.raft.errors import StepLocalMessage, StepPeerNotFound
 from etcdkit.raft.proposals import propose_as_leader
@@ -46,7 +46,7 @@ from etcdkit.raft.ready import Ready, SoftState, make_append, make_append_resp, 
 from etcdkit.raft.reconfiguration import apply_conf_change
 from etcdkit.raft.startup import bootstrap, start
 from etcdkit.raft.status import BasicStatus, FullStatus, basic_status_of, status_of
-from etcdkit.raft.step import step
+from etcdkit.raft.step import handle_applied, step
 from etcdkit.raft.ticks import tick
 
 
@@ -129,12 +129,16 @@ class RawNode:
         kind, sender = message.type, message.from_
         # Ids are long integers, which are slow to compare, so the type comes first.
         if kind in LOCAL_MESSAGES:
-            if sender not in LOCAL_THREADS:
+            if not is_local_thread(sender):
                 raise StepLocalMessage
         elif kind in RESPONSE_MESSAGES and sender not in self._raft.tracker.progress:
-            if sender != self._raft.id and sender not in LOCAL_THREADS:
+            if sender != self._raft.id and not is_local_thread(sender):
                 raise StepPeerNotFound
         step(self._raft, message)
+
+    def applied(self, entries: list[Entry]) -> None:
+        """Report that these committed entries are applied."""
+        handle_applied(self._raft, entries)
 
     def read_index(self, context: bytes) -> None:
         """Request the index that a linearizable read must see. It comes as a ReadState with `context`, or never."""
@@ -183,9 +187,19 @@ class RawNode:
         return self._writes_bare_commits and raft.log.committed != previous.commit
 
     def ready(self) -> Ready:
-        """Return the work to do now, and mark it as taken."""
+        """Return the work to do now, with the messages that report on it, and mark it as taken."""
         if self._advance_steps:
             raise InvariantError("two Readys were taken without advance() between them")
+        ready = self.take_ready()
+        ready.messages = list(ready.messages)
+        if self._is_async:
+            self._add_storage_messages(ready)
+        else:
+            self._divide_durable_responses(ready)
+        return ready
+
+    def take_ready(self) -> Ready:
+        """The same without those messages. The caller steps `list_write_responses`, and calls `applied`."""
         raft = self._raft
         log = raft.log
         ready = Ready()
@@ -202,12 +216,10 @@ class RawNode:
             ready.read_states, raft.read_states = raft.read_states, []
         allow_unstable = not self._is_async
         ready.committed_entries = log.appliable_entries(allow_unstable)
-        ready.messages, raft.messages = raft.messages, []
-        if self._is_async:
-            self._add_storage_messages(ready)
-        else:
-            self._divide_durable_responses(ready)
-        raft.messages_after_append = []
+        if raft.messages:
+            ready.messages, raft.messages = raft.messages, []
+        if raft.messages_after_append:
+            ready.durable_responses, raft.messages_after_append = raft.messages_after_append, []
         log.unstable.take_for_write()
         if ready.committed_entries:
             log.accept_applying(ready.committed_entries, allow_unstable)
@@ -236,7 +248,7 @@ class RawNode:
     def _divide_durable_responses(self, ready: Ready) -> None:
         """Send durable responses last, because the caller writes before it sends. Our own wait for advance()."""
         raft = self._raft
-        for message in raft.messages_after_append:
+        for message in ready.durable_responses:
             (self._advance_steps if message.to == raft.id else ready.messages).append(message)
         own = make_append_resp(raft, ready)
         if own is not None:

@@ -2,7 +2,8 @@
 
 With asynchronous writes (`async_storage_writes`) the data to write is one MsgStorageAppend to LOCAL_APPEND_THREAD, and
 the entries to apply are one MsgStorageApply to LOCAL_APPLY_THREAD. Each carries responses, which must be delivered to
-their addressees when the work is done. The next Ready may be taken before that.
+their addressees when the work is done. The next Ready may be taken before that. Upstream's scenarios show these two
+messages. A member spares them, and reads the same from the fields (`RawNode.take_ready`).
 
     MsgStorageAppend   entries, snapshot, and the hard state (term, vote, commit) if it changed
         responses:     durable responses; then, to ourselves, "stable up to (index, term)"
@@ -17,7 +18,9 @@ Rules
 Upstream: raft/rawnode.go, raft/doc.go.
 """
 
-from etcdkit.pb.raft_values import Entry, HardState, Message, Snapshot
+from typing import Final
+
+from etcdkit.pb.raft_values import NO_ENTRIES, NO_MESSAGES, Entry, HardState, Message, Snapshot
 from etcdkit.raft.constants import (
     LOCAL_APPEND_THREAD,
     LOCAL_APPLY_THREAD,
@@ -28,6 +31,8 @@ from etcdkit.raft.constants import (
 )
 from etcdkit.raft.raft import Raft
 from etcdkit.raft.read_only import ReadState
+
+_NO_READ_STATES: Final[list[ReadState]] = []
 
 
 class SoftState:
@@ -51,25 +56,34 @@ class Ready:
         "snapshot",
         "committed_entries",
         "messages",
+        "durable_responses",
         "must_sync",
     )
 
     def __init__(self) -> None:
+        """The lists are replaced, never changed: so the empty ones are shared."""
         self.soft_state: SoftState | None = None
         self.hard_state: HardState | None = None
-        self.read_states: list[ReadState] = []
-        self.entries: list[Entry] = []
+        self.read_states = _NO_READ_STATES
+        self.entries = NO_ENTRIES
         self.snapshot: Snapshot | None = None
-        self.committed_entries: list[Entry] = []
-        self.messages: list[Message] = []
+        self.committed_entries = NO_ENTRIES
+        self.messages = NO_MESSAGES
+        self.durable_responses = NO_MESSAGES  # they may leave once the write is done
         self.must_sync = False
+
+    @property
+    def has_write(self) -> bool:
+        """Whether there is something to write, or a response that must wait for earlier writes."""
+        if self.entries or self.durable_responses:
+            return True
+        return self.hard_state is not None or self.snapshot is not None
 
 
 def make_append(raft: Raft, ready: Ready) -> Message | None:
     """Return the write of `ready` with the responses that wait for it, or None if there is neither."""
     state = ready.hard_state
-    responses = raft.messages_after_append
-    if not (ready.entries or responses or state is not None or ready.snapshot is not None):
+    if not ready.has_write:
         return None
     message = Message(
         MSG_STORAGE_APPEND, to=LOCAL_APPEND_THREAD, from_=raft.id, entries=ready.entries, snapshot=ready.snapshot
@@ -78,9 +92,14 @@ def make_append(raft: Raft, ready: Ready) -> Message | None:
         message.term = state.term
         message.vote = state.vote
         message.commit = state.commit
-    own = make_append_resp(raft, ready)
-    message.responses = responses if own is None else [*responses, own]
+    message.responses = list_write_responses(raft, ready)
     return message
+
+
+def list_write_responses(raft: Raft, ready: Ready) -> list[Message]:
+    """Return the responses that wait for the write of `ready`. Our own comes last."""
+    own = make_append_resp(raft, ready)
+    return ready.durable_responses if own is None else [*ready.durable_responses, own]
 
 
 def make_append_resp(raft: Raft, ready: Ready) -> Message | None:

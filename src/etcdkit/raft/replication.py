@@ -63,7 +63,7 @@ def maybe_send_append(raft: Raft, to: int, *, send_if_empty: bool) -> bool:
         previous_term = log.term(previous)
         entries: list[Entry] = []
         # If the window is full, send an empty append: its answer shows which earlier ones have arrived.
-        if progress.state != REPLICATE or not progress.inflights.is_full():
+        if previous < log.last_index and (progress.state != REPLICATE or not progress.inflights.is_full()):
             entries = log.entries_from(progress.next, raft.config.max_size_per_message)
     except LogError:
         return _maybe_send_snapshot(raft, to, progress)
@@ -79,7 +79,7 @@ def _maybe_send_snapshot(raft: Raft, to: int, progress: Progress) -> bool:
         raft.logger.debug(f"ignore sending snapshot to {to:x} since it is not recently active")
         return False
     try:
-        snapshot = raft.log.snapshot()
+        snapshot = raft.log.unstable.snapshot or (raft.config.get_snapshot or raft.log.storage.snapshot)()
     except SnapshotTemporarilyUnavailable:
         raft.logger.debug(f"{raft.id:x} failed to send snapshot to {to:x} because snapshot is temporarily unavailable")
         return False

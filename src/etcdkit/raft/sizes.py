@@ -10,7 +10,8 @@ from typing import Final
 
 from etcdkit.pb.raft_values import Entry
 
-NO_LIMIT: Final = (1 << 64) - 1
+# No size reaches it, and compiled code still keeps it in a machine word.
+NO_LIMIT: Final = 1 << 60
 
 # Entries are measured in pieces, so that taking one message's worth from a long log does not walk all of it.
 _PIECE_ENTRIES: Final = 512

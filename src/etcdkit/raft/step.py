@@ -8,7 +8,7 @@ Upstream: raft.Step, stepLeader, stepCandidate, stepFollower.
 """
 
 from etcdkit.base.invariant import InvariantError
-from etcdkit.pb.raft_values import Message, Snapshot
+from etcdkit.pb.raft_values import Entry, Message, Snapshot
 from etcdkit.raft import election, following, reads, replication, transfer
 from etcdkit.raft.constants import (
     CAMPAIGN_TRANSFER_CONTEXT,
@@ -58,7 +58,7 @@ def step(raft: Raft, message: Message) -> None:
     if kind == MSG_STORAGE_APPEND_RESP:
         _handle_storage_append_resp(raft, message)
     elif kind == MSG_STORAGE_APPLY_RESP:
-        _handle_storage_apply_resp(raft, message)
+        handle_applied(raft, message.entries)
     elif kind == MSG_HUP:
         election.campaign(raft)
     elif kind == MSG_VOTE or kind == MSG_PRE_VOTE:
@@ -155,10 +155,10 @@ def _handle_storage_append_resp(raft: Raft, message: Message) -> None:
         _snapshot_applied(raft, message.snapshot)
 
 
-def _handle_storage_apply_resp(raft: Raft, message: Message) -> None:
-    if message.entries:
-        applied_to(raft, message.entries[-1].index)
-        raft.subtract_uncommitted(message.entries)
+def handle_applied(raft: Raft, entries: list[Entry]) -> None:
+    if entries:
+        applied_to(raft, entries[-1].index)
+        raft.subtract_uncommitted(entries)
 
 
 def _snapshot_applied(raft: Raft, snapshot: Snapshot) -> None:

@@ -1,4 +1,4 @@
-"""The stable log: the interface that raft reads, and its implementation in memory.
+"""The stable log, in memory. Raft only reads it: writes go through Ready.
 
     compacted ... | first_index ... spilled_index | ... offset | offset+1 ... last_index
                     spilled                         recovered    entries
@@ -19,34 +19,12 @@ Upstream: raft/storage.go.
 
 from bisect import bisect_left
 from collections.abc import Callable, Iterator, Sequence
-from typing import NamedTuple, Protocol
+from typing import NamedTuple
 
 from etcdkit.base.invariant import InvariantError
 from etcdkit.pb.raft_values import ConfState, Entry, HardState, Snapshot
 from etcdkit.raft.errors import LogCompacted, LogUnavailable, SnapshotOutOfDate
 from etcdkit.raft.sizes import NO_LIMIT, entry_size, take_within
-
-
-class Storage(Protocol):
-    """The interface of the stable log. Raft only reads it: writes go through Ready."""
-
-    def initial_state(self) -> tuple[HardState, ConfState]:
-        """Return the state that the last run stored. Called once, at start."""
-
-    def entries(self, lo: int, hi: int, max_size: int = NO_LIMIT) -> list[Entry]:
-        """Return entries of [lo, hi) within `max_size` bytes, at least one. The caller may change the list."""
-
-    def term(self, index: int) -> int:
-        """Return the term of the entry at `index`, which may be the one before the first. Raise a LogError."""
-
-    def last_index(self) -> int:
-        """Return the index of the last entry, or that of the snapshot if there is none."""
-
-    def first_index(self) -> int:
-        """Return the index of the first entry that can be read."""
-
-    def snapshot(self) -> Snapshot:
-        """Return the newest snapshot, or raise SnapshotTemporarilyUnavailable."""
 
 
 class SpilledPiece(NamedTuple):
@@ -97,6 +75,7 @@ class MemoryStorage:
         self._offset, self._offset_term = last.index, last.term
 
     def initial_state(self) -> tuple[HardState, ConfState]:
+        """Return the state that the last run stored."""
         return self._hard_state, self._snapshot.conf_state
 
     def set_hard_state(self, hard_state: HardState) -> None:
@@ -116,6 +95,7 @@ class MemoryStorage:
         return self._snapshot
 
     def term(self, index: int) -> int:
+        """Return the term of the entry at `index`, which may be the one before the first. Raise a LogError."""
         position = index - self._offset - 1
         if 0 <= position < len(self._entries):
             return self._entries[position].term
@@ -132,6 +112,7 @@ class MemoryStorage:
         return self._recovered[index - self._spilled_index - 1].term
 
     def entries(self, lo: int, hi: int, max_size: int = NO_LIMIT) -> list[Entry]:
+        """Return entries of [lo, hi) within `max_size` bytes, at least one. The caller may change the list."""
         offset = self._offset
         if lo <= self._compacted:
             raise LogCompacted

@@ -2,7 +2,7 @@
 
     recovered files -> state -> raft node -> raft loop -> requests -> leases, cluster, upkeep
                                                  |
-    each turn of the event loop ends with `after_turn`
+    a turn of the raft loop that has news ends with `after_turn`
 
 It owns all parts of a member, and gets everything that it does not decide itself from its environment: event loop,
 time, randomness, disk, network. `embed` runs it in production, `sim` in virtual time.
@@ -508,9 +508,9 @@ class Server:
 
     # -- what happens to a member
 
-    def after_turn(self, applied_index: int) -> None:
+    def after_turn(self, applied_index: int) -> bool:
         """All entries that can be applied now are applied: answer the requests and watches that wait for them."""
-        self._turn_end.run(applied_index, self._conf_state, self._listener)
+        return self._turn_end.run(applied_index, self._conf_state, self._listener)
 
     def on_leader_change(self, leader_id: int, *, is_self: bool) -> None:
         # Id 0 means no leader. A change counts once the new leader is known.

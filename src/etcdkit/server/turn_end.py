@@ -15,7 +15,7 @@ from etcdkit.state.watch.watchable_store import WatchableStore
 
 
 class TurnEnd:
-    """This part of a server is compiled, because it runs about three times for each write."""
+    """This part of a server is compiled, because it runs for each write."""
 
     def __init__(
         self,
@@ -43,7 +43,8 @@ class TurnEnd:
         self._upkeep = upkeep
         self._snapshots = snapshots
 
-    def run(self, applied_index: int, conf_state: ConfState, listener: ApiListener) -> None:
+    def run(self, applied_index: int, conf_state: ConfState, listener: ApiListener) -> bool:
+        """Return whether a snapshot is under way: it goes on after each turn."""
         if self._replay.maybe_end(applied_index):
             listener.on_status_change()
         if self._leases.waits_for_term and self._raft.applied_term == self._raft.term:
@@ -62,3 +63,4 @@ class TurnEnd:
             self._watches.on_compaction()
             self._upkeep.compact()
         self._snapshots.maybe_create(applied_index, conf_state)
+        return self._snapshots.is_busy

@@ -19,42 +19,27 @@ from etcdkit.raft.storage import MemoryStorage
 State = dict[int, tuple[int, int, bytes]]  # index -> (term, type, data)
 
 
-class FreshStorage:
-    """A log whose snapshot is what the state machine holds now, as etcd sends it.
-
-    An older one might not name the member that needs it: it would be refused, again and again.
-    """
-
-    def __init__(self, peer: Peer) -> None:
-        self._log = MemoryStorage()
-        self.peer = peer
-
-    def __getattr__(self, name):
-        return getattr(self._log, name)
-
-    def kept_snapshot(self) -> Snapshot:
-        return self._log.snapshot()
-
-    def snapshot(self) -> Snapshot:
-        state = self.peer.state
-        kept = self.kept_snapshot()
-        index = max(state, default=0)
-        if index <= kept.index:
-            return kept
-        return Snapshot(pickle.dumps(state), index, state[index][0], self.peer.conf_state)
-
-
 class Peer:
     """One member: its node, disk and state machine."""
 
     def __init__(self, network: Network, member: int, conf_state: ConfState) -> None:
         self.network = network
         self.id = member
-        self.storage = FreshStorage(self)
+        self.storage = MemoryStorage()
         self.state: State = {}
         if conf_state.voters:
             self.storage.apply_snapshot(Snapshot(pickle.dumps({}), 1, 1, conf_state))
         self.start()
+
+    def make_snapshot(self) -> Snapshot:
+        """Return what the state machine holds now, as etcd sends it.
+
+        An older snapshot might not name the member that needs it: it would be refused, again and again.
+        """
+        kept, index = self.storage.snapshot(), max(self.state, default=0)
+        if index <= kept.index:
+            return kept
+        return Snapshot(pickle.dumps(self.state), index, self.state[index][0], self.conf_state)
 
     def start(self) -> None:
         """Begin, or begin again after a crash."""
@@ -65,8 +50,9 @@ class Peer:
                 election_tick=settings.get("election_tick", 10),
                 heartbeat_tick=1,
                 storage=self.storage,
+                get_snapshot=self.make_snapshot,
                 # The log may reach back further than the snapshot, whose configuration is the one to begin with.
-                applied=self.storage.kept_snapshot().index,
+                applied=self.storage.snapshot().index,
                 rng=self.network.random,
                 **{key: value for key, value in settings.items() if key != "election_tick"},
             )
@@ -74,7 +60,7 @@ class Peer:
         self.append_work: list[Message] = []
         self.apply_work: list[Message] = []
         self.reads: list[ReadState] = []
-        snapshot = self.storage.kept_snapshot()
+        snapshot = self.storage.snapshot()
         self.state = pickle.loads(snapshot.data) if snapshot.data else {}
         self.conf_state = snapshot.conf_state
 
@@ -138,7 +124,7 @@ class Peer:
     def compact(self) -> None:
         """Take a snapshot of the state machine and drop the log before it, but for two entries."""
         index = max(self.state, default=0)
-        if index > self.storage.kept_snapshot().index and not self.append_work:
+        if index > self.storage.snapshot().index and not self.append_work:
             self.storage.create_snapshot(index, self.conf_state, pickle.dumps(self.state))
             if index - 2 >= self.storage.first_index():
                 self.storage.compact(index - 2)

@@ -174,7 +174,7 @@ def test_restore_starts_over_behind_the_snapshot() -> None:
 
     log.check_invariants()
     assert (log.first_index(), log.last_index, log.committed, log.last_term()) == (10, 9, 9, 4)
-    assert log.snapshot().index == 9
+    assert log.unstable.snapshot.index == 9
     assert not log.has_appliable(True)
     with pytest.raises(LogCompacted):
         log.term(8)

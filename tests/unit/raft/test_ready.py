@@ -24,8 +24,8 @@ def test_nothing_to_write() -> None:
 def test_a_write_carries_promises_first_and_its_own_end_last() -> None:
     raft = quiet_follower()
     promise = Message(MSG_APP_RESP, to=2)
-    raft.messages_after_append.append(promise)
     ready = Ready()
+    ready.durable_responses = [promise]
     ready.entries = [Entry(1, 2)]
     raft.log.append(ready.entries)
 

@@ -45,8 +45,9 @@ class LoopRecorder:
     def on_reads_confirmed(self, context: bytes, index: int) -> None:
         self.confirmed.append((context, index))
 
-    def after_turn(self, applied_index: int) -> None:
+    def after_turn(self, applied_index: int) -> bool:
         self.turns.append(applied_index)
+        return False
 
     def on_leader_change(self, leader_id: int, *, is_self: bool) -> None:
         self.leaders.append((leader_id, is_self))

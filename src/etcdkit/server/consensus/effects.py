@@ -29,19 +29,15 @@ class Write:
 class Apply:
     """Committed entries to apply in order. Afterwards the raft loop calls `Member.applied(apply)`."""
 
-    __slots__ = ("entries", "responses")
+    __slots__ = ("entries",)
 
-    def __init__(self, entries: list[Entry], responses: list[Message]) -> None:
+    def __init__(self, entries: list[Entry]) -> None:
         self.entries = entries
-        self.responses = responses
 
     def split(self, index: int) -> tuple[Apply, Apply]:
-        """Return the entries before `index`, and the others; each part has its own responses to raft."""
-        first = Apply([entry for entry in self.entries if entry.index < index], [])
-        rest = Apply([entry for entry in self.entries if entry.index >= index], [])
-        for half in (first, rest):
-            for said in self.responses:
-                half.responses.append(Message(said.type, to=said.to, from_=said.from_, entries=half.entries))
+        """Return the entries before `index`, and the others."""
+        first = Apply([entry for entry in self.entries if entry.index < index])
+        rest = Apply([entry for entry in self.entries if entry.index >= index])
         return first, rest
 
 

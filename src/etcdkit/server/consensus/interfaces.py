@@ -31,8 +31,11 @@ class ReadRounds(Protocol):
 class LoopListener(Protocol):
     """The owner of the raft loop: `server.server`."""
 
-    def after_turn(self, applied_index: int) -> None:
-        """All entries that can be applied now are applied."""
+    def after_turn(self, applied_index: int) -> bool:
+        """All entries that can be applied now are applied.
+
+        Return whether to call it after the next turn, too, even if that one only replicates.
+        """
 
     def on_leader_change(self, leader_id: int, *, is_self: bool) -> None: ...
 

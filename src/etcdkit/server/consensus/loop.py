@@ -7,6 +7,9 @@ A turn is one iteration of the event loop. Proposals of all connections are coll
 share one write and one fdatasync; `write_queue` decides where it runs. While the disk thread syncs batch n, proposals
 are collected for batch n+1.
 
+Only every second turn changes the state: the others just pass entries and acknowledgements on. So a turn has its end,
+in which the listener responds and the backend commits, only if it has news for them, or if one was asked for.
+
 An entry that takes long to apply (it reads or deletes many keys) gets a slice of each turn. Later entries wait;
 messages, serializable reads and watches continue. Many entries are spread over turns in the same way.
 
@@ -19,6 +22,7 @@ Work beside the change of state must not do that: see base.isolation.
 
 import asyncio
 import logging
+import math
 import time
 from collections import deque
 from collections.abc import Callable
@@ -31,7 +35,7 @@ from etcdkit.base.log import silent_logger
 from etcdkit.base.loop.allowance import APPLY_SHARE_SECONDS, SHARE_SECONDS, TurnAllowance, get_allowance
 from etcdkit.base.loop.isolation import report_failure
 from etcdkit.pb.raft_values import ENTRY_NORMAL, Entry, Message
-from etcdkit.raft.constants import LOCAL_THREADS, MSG_APP, MSG_APP_RESP, MSG_HEARTBEAT_RESP, MSG_PROP, MSG_SNAP
+from etcdkit.raft.constants import MSG_APP, MSG_APP_RESP, MSG_HEARTBEAT_RESP, MSG_PROP, MSG_SNAP, is_local_thread
 from etcdkit.raft.errors import ProposalDropped, RaftError
 from etcdkit.server.consensus.disk_thread import DiskJobs
 from etcdkit.server.consensus.effects import Apply, Effects, Write
@@ -57,6 +61,8 @@ from etcdkit.state.request.proposal import Proposal
 # After this time the outbox is sent again. So followers learn this much later of a commit that only clients of the
 # leader wait for. That delays their watch events, but not their linearizable reads, which ask for the index.
 OUTBOX_SECONDS: Final = 0.001
+# But if the last such commit is older than this, no next write is likely, and a timer would only wake the member again.
+SEQUENTIAL_WRITES_SECONDS: Final = 0.005
 # Once apply has used its share of the allowance, the remaining entries wait for the next turn. But not this member's
 # proposals up to this size. To receive them took longer than to apply them will, and their responses share writes to
 # sockets: to split them cost a sixth of the throughput.
@@ -143,6 +149,11 @@ class RaftLoop:
         self._apply_state = APPLYING
         self._apply_seconds = 0.0  # in this turn
         self._is_scheduled = False
+        self._is_end_asked = False  # of the next turn
+        self._has_news = False  # for the end of this turn
+        self._commit_delayed_at = -math.inf
+        # The simulator checks its rules after each turn, also after one without an end.
+        self.after_raft_turn: Callable[[], None] | None = None
         self._wants_campaign = False
         self._looks_again = False  # a timer is set to check whether the backend is still congested
         self.state = NEW
@@ -181,7 +192,7 @@ class RaftLoop:
 
     def receive(self, message: Message) -> None:
         """Handle a message of a peer. Ignore it if it claims to come from raft's local storage threads."""
-        if self._takes_steps and message.from_ not in LOCAL_THREADS:
+        if self._takes_steps and not is_local_thread(message.from_):
             try:
                 self._step(message)
             except (Exception, KeyboardInterrupt, SystemExit) as error:
@@ -225,12 +236,11 @@ class RaftLoop:
             return
         # If an acknowledgement only updates the progress of its sender, it needs no turn.
         if message.type not in (MSG_APP_RESP, MSG_HEARTBEAT_RESP) or self._raft.has_effects:
-            self.schedule()
+            self._schedule_raft()
 
     def propose(self, entry: Entry) -> None:
         self._proposals.entries.append(entry)
-        if not self._is_scheduled:
-            self.schedule()
+        self._schedule_raft()
 
     def withdraw(self, request_ids: set[int]) -> set[int]:
         """Never propose these requests again; return the ids of those that still waited here, and are in no log."""
@@ -269,7 +279,11 @@ class RaftLoop:
         self.schedule()
 
     def schedule(self) -> None:
-        """Run `_turn` in the next turn, unless that is scheduled already. Do nothing unless the loop runs."""
+        """Ask for a whole turn, with its end. Do nothing unless the loop runs."""
+        self._is_end_asked = True
+        self._schedule_raft()
+
+    def _schedule_raft(self) -> None:
         if not self._is_scheduled and self.state == RUNNING:
             self._is_scheduled = True
             self._call_soon(self._guarded_turn)
@@ -315,7 +329,8 @@ class RaftLoop:
             raise error
 
     def _turn(self) -> None:
-        self._is_scheduled = False
+        self._has_news = self._is_end_asked
+        self._is_scheduled = self._is_end_asked = False
         raft, reads = self._raft, self._reads
         assert reads is not None
         if raft.leader_id:
@@ -348,6 +363,7 @@ class RaftLoop:
     def _respond(self, results: list[tuple[int, Result | None]]) -> None:
         assert self._requests is not None
         self._check_synced("a result")
+        self._has_news = True
         self._requests.on_results(results)
 
     def _check_synced(self, what: str) -> None:
@@ -358,6 +374,7 @@ class RaftLoop:
         """Return the listener, which may answer reads, send events and messages, or begin a snapshot."""
         assert self._listener is not None
         self._check_synced("the state")
+        self._has_news = True
         return self._listener
 
     def _pump(self) -> None:
@@ -383,13 +400,19 @@ class RaftLoop:
             self._wants_campaign = False
             raft.campaign()
             self.schedule()
-        applied = self._stopwatch()
-        self._synced_listener().after_turn(raft.applied_index)  # before the backend: responses need not wait for it
-        answered = self._stopwatch()
+        applied = answered = ended = self._stopwatch()
+        if self._has_news:
+            # Before the backend: responses need not wait for it.
+            if self._synced_listener().after_turn(raft.applied_index):
+                self._is_end_asked = True
+            answered = self._stopwatch()
+            self._maybe_send_commit(answered)
+            self._poll_backend()
+            ended = self._stopwatch()
+            self._allowance.charge(self._apply_seconds + ended - answered)
+        elif self.after_raft_turn is not None:
+            self.after_raft_turn()
         self._send_rest_later()
-        self._poll_backend()
-        ended = self._stopwatch()
-        self._allowance.charge(self._apply_seconds + ended - answered)
         if ended - began > PAUSE_SECONDS:
             waited = self._writes.inline_seconds - waited
             listener.on_pause("sync of the log", waited)
@@ -416,6 +439,7 @@ class RaftLoop:
         for context, index in effects.confirmed_reads:
             assert self._reads is not None
             self._read_timer.stop()
+            self._has_news = True
             self._reads.on_reads_confirmed(context, index)
         if effects.apply is not None:
             self._to_apply.append(effects.apply)
@@ -442,6 +466,7 @@ class RaftLoop:
         self._proposals.inflight.on_snapshot()
         self._to_apply.clear()
         self._unfinished_began = -1.0
+        self._has_news = True
 
         def done() -> None:
             self.guard(finish)
@@ -450,6 +475,7 @@ class RaftLoop:
             self._raft.persisted(write)
             self._raft.restored(snapshot)
             self._writes.finished()
+            self._is_end_asked = True
             self._turn()
 
         self._snapshots.install(write, done)
@@ -465,6 +491,13 @@ class RaftLoop:
             self._raft.persisted(write)
         # This gives the next batch to the disk thread before it applies this one: both run at the same time.
         self._turn()
+
+    def _maybe_send_commit(self, now: float) -> None:
+        """The responses have left. Send the commit index that has waited for them, unless writes follow each other."""
+        if not self._outbox.is_empty:
+            if now - self._commit_delayed_at > SEQUENTIAL_WRITES_SECONDS:
+                self._send()
+            self._commit_delayed_at = now
 
     def _send_rest_later(self) -> None:
         if not (self._outbox.is_empty or self._sends_later):
@@ -484,13 +517,14 @@ class RaftLoop:
         self._check_synced("a message")
         if network is None:
             raise InvariantError(f"a member alone has {len(messages)} messages for others")
-        snapshots = [message for message in messages if message.type == MSG_SNAP]
-        for message in snapshots:
-            assert self._snapshots is not None
-            self._snapshots.send(message)
-        if snapshots:
-            messages = [message for message in messages if message.type != MSG_SNAP]
-        network.send(messages)
+        others: list[Message] = []
+        for message in messages:
+            if message.type == MSG_SNAP:
+                assert self._snapshots is not None
+                self._snapshots.send(message)
+            else:
+                others.append(message)
+        network.send(others)
 
     # -- apply
 
@@ -513,6 +547,7 @@ class RaftLoop:
 
     def _apply(self, apply: Apply) -> None:
         """Apply entries in order. One that needs more turns goes back to the queue, with all entries after it."""
+        self._has_news = True
         results: list[tuple[int, Result | None]] = []
         apply_entry = self._applier.apply_entry
         times = self._apply_times
@@ -559,7 +594,7 @@ class RaftLoop:
         self.schedule()
         if apply.entries[0] is unfinished:
             self._to_apply.appendleft(apply)
-            return Apply([], [])
+            return Apply([])
         done, rest = apply.split(unfinished.index)
         self._to_apply.appendleft(rest)
         return done

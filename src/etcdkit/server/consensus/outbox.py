@@ -7,9 +7,10 @@ one. Or the turn has sent many entries already: a follower that catches up may g
 Messages leave in the order in which they came. For raft, the wait is a delay of the network. Its window of appends
 limits what can wait here.
 
-A new commit index waits for a millisecond, and only if no follower's client waits for it. Followers neither write nor
-acknowledge it (raft/following.py). So sequential puts cost each follower one message instead of two. The price:
-followers may apply a millisecond later, and a lost acknowledgement is noticed only at the next heartbeat.
+While writes follow each other, a new commit index waits for a millisecond, unless a follower's client waits for it.
+Followers neither write nor acknowledge it (raft/following.py). So sequential puts cost each follower one message
+instead of two. The price: followers may apply a millisecond later, and a lost acknowledgement is noticed only at the
+next heartbeat.
 """
 
 from typing import Final
@@ -34,7 +35,7 @@ class Outbox:
         return not self._messages
 
     def add(self, messages: list[Message]) -> None:
-        self._messages += messages
+        self._messages.extend(messages)
 
     def begin_turn(self) -> None:
         self._entries_sent = 0
@@ -47,5 +48,7 @@ class Outbox:
                 break
             self._entries_sent += len(message.entries)
             count += 1
-        taken, self._messages = self._messages[:count], self._messages[count:]
+        taken, self._messages = self._messages, self._messages[count:]
+        if self._messages:
+            del taken[count:]
         return taken

@@ -25,14 +25,13 @@ from etcdkit.pb.raft_values import ConfState, Entry, HardState, Message, Snapsho
 from etcdkit.raft.constants import (
     CANDIDATE,
     LEADER,
-    LOCAL_APPEND_THREAD,
-    LOCAL_APPLY_THREAD,
     MSG_STORAGE_APPEND_RESP,
     MSG_VOTE,
     MSG_VOTE_RESP,
 )
 from etcdkit.raft.election import has_unapplied_conf_changes
 from etcdkit.raft.rawnode import RawNode
+from etcdkit.raft.ready import Ready, list_write_responses
 from etcdkit.raft.status import FullStatus
 from etcdkit.raft.storage import MemoryStorage
 from etcdkit.server.consensus.effects import Apply, Effects, Write
@@ -252,8 +251,7 @@ class RaftNode:
         if last <= self.applied_index:
             raise InvariantError(f"applied index would go back from {self.applied_index} to {last}")
         self.applied_index = last
-        for response in apply.responses:
-            self._node.step(response)
+        self._node.applied(apply.entries)
 
     # -- out
 
@@ -265,7 +263,7 @@ class RaftNode:
         """Return what must be done next, or None if there is nothing to do."""
         if not self._node.has_ready():
             return self._take_durable_responses()
-        ready = self._node.ready()
+        ready = self._node.take_ready()
         effects = Effects()
         if self._durable_responses:
             effects.messages, self._durable_responses = self._durable_responses, []
@@ -275,15 +273,13 @@ class RaftNode:
             effects.leader_changed = True
         for state in ready.read_states:
             effects.confirmed_reads.append((state.context, state.index))
-        for message in ready.messages:
-            if message.to == LOCAL_APPEND_THREAD:
-                effects.write = self._make_write(message)
-            elif message.to == LOCAL_APPLY_THREAD:
-                effects.apply = Apply(message.entries, message.responses)
-            else:
-                effects.messages.append(message)
-        if effects.write is not None and effects.messages:
-            self._delay_vote_requests(effects, effects.write)
+        effects.messages.extend(ready.messages)
+        if ready.committed_entries:
+            effects.apply = Apply(ready.committed_entries)
+        if ready.has_write:
+            effects.write = self._make_write(ready)
+            if effects.messages:
+                self._delay_vote_requests(effects, effects.write)
         return effects
 
     def _log_leader_change(self, leader_id: int) -> None:
@@ -314,16 +310,15 @@ class RaftNode:
         effects.messages, self._durable_responses = self._durable_responses, []
         return effects
 
-    def _make_write(self, message: Message) -> Write:
-        hard_state, changes_vote = None, False
-        if message.term:
-            known = self._written
-            changes_vote = message.term != known.term or message.vote != known.vote
-            if changes_vote and message.term == known.term and known.vote:
-                raise InvariantError(f"vote of term {known.term} would change from {known.vote:x} to {message.vote:x}")
-            self._written = hard_state = HardState(message.term, message.vote, message.commit)
-        must_sync = changes_vote or bool(message.entries) or message.snapshot is not None
-        write = Write(message.entries, hard_state, message.snapshot, message.responses, must_sync)
+    def _make_write(self, ready: Ready) -> Write:
+        state, known, changes_vote = ready.hard_state, self._written, False
+        if state is not None:
+            changes_vote = state.term != known.term or state.vote != known.vote
+            if changes_vote and state.term == known.term and known.vote:
+                raise InvariantError(f"vote of term {known.term} would change from {known.vote:x} to {state.vote:x}")
+            self._written = state
+        must_sync = changes_vote or bool(ready.entries) or ready.snapshot is not None
+        write = Write(ready.entries, state, ready.snapshot, list_write_responses(self._raft, ready), must_sync)
         if changes_vote:
             self._election_clock.vote_write = write
         return write

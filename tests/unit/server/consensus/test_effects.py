@@ -2,8 +2,7 @@
 
 import pytest
 
-from etcdkit.pb.raft_values import Entry, HardState, Message
-from etcdkit.raft.constants import LOCAL_APPLY_THREAD, MSG_STORAGE_APPLY_RESP
+from etcdkit.pb.raft_values import Entry, HardState
 from etcdkit.server.consensus.effects import Apply, Effects, Write
 
 
@@ -32,20 +31,16 @@ def test_a_write_and_an_apply_hold_what_they_were_given() -> None:
         [],
         True,
     )
-    assert Apply(entries, []).entries is entries
+    assert Apply(entries).entries is entries
 
 
-def test_what_is_split_tells_raft_of_each_half_by_itself() -> None:
+def test_a_split_keeps_the_order() -> None:
     entries = [Entry(2, index) for index in (5, 6, 7)]
-    whole = Apply(entries, [Message(MSG_STORAGE_APPLY_RESP, to=1, from_=LOCAL_APPLY_THREAD, entries=entries)])
 
-    for half, expected in zip(whole.split(6), (entries[:1], entries[1:]), strict=True):
-        (said,) = half.responses
-        assert (half.entries, said.entries) == (expected, expected)
-        assert (said.type, said.to, said.from_) == (MSG_STORAGE_APPLY_RESP, 1, LOCAL_APPLY_THREAD)
+    assert [half.entries for half in Apply(entries).split(6)] == [entries[:1], entries[1:]]
 
 
-@pytest.mark.parametrize("value", [Effects(), Apply([], []), Write([], None, None, [], False)])
+@pytest.mark.parametrize("value", [Effects(), Apply([]), Write([], None, None, [], False)])
 def test_there_are_no_other_fields(value: object) -> None:
     with pytest.raises(AttributeError):
         value.writes = []  # type: ignore[attr-defined]

@@ -287,8 +287,9 @@ def test_the_parts_of_a_long_turn_are_reported(tmp_path: Path) -> None:
                 return seconds[0]
 
             class Slow(LoopRecorder):
-                def after_turn(self, applied_index: int) -> None:
+                def after_turn(self, applied_index: int) -> bool:
                     seconds[0] += 0.021
+                    return False
 
             raft_loop = RaftLoop(
                 loop=member.loop,

@@ -1,5 +1,6 @@
 """The raft loop with a second member: the order of writes, messages and results."""
 
+import asyncio
 from contextlib import AbstractAsyncContextManager
 from pathlib import Path
 
@@ -136,6 +137,48 @@ def test_peers_learn_of_a_small_commit_after_the_client(tmp_path: Path, count: i
 
             told, sent = f"told {count}", "sent MsgApp"
             assert member.wal.events == ([told, sent] if count == 1 else [sent, told])
+
+    run(scenario())
+
+
+@pytest.mark.parametrize(("pause_seconds", "is_sent"), [(0.001, False), (0.1, True)])
+def test_a_commit_index_waits_for_the_next_append_only_while_writes_follow_each_other(tmp_path, pause_seconds, is_sent):
+    now = [0.0]
+
+    async def scenario():
+        async with open_recorded(tmp_path, make_network=NetworkInEvents, stopwatch=lambda: now[0]) as (member, _):
+            me, term = member.member_id, await lead_other(member)
+            for _ in range(2):
+                now[0] += pause_seconds
+                propose(member, 1)
+                await member.wait_quiet()
+                forget_events(member)
+                member.raft_loop.receive(Message(MSG_APP_RESP, me, OTHER, term, index=member.raft.last_index))
+                await asyncio.sleep(0)  # for one turn
+
+            assert member.wal.events == ["told 1", "sent MsgApp"][: 1 + is_sent]
+            await until(lambda: member.wal.events == ["told 1", "sent MsgApp"])
+
+    run(scenario())
+
+
+def test_a_turn_that_only_replicates_has_no_end_unless_one_was_asked_for(tmp_path):
+    async def scenario():
+        async with open_with_other(tmp_path) as (member, recorder):
+            me, term = member.member_id, await lead_other(member)
+            recorder.turns.clear()
+            propose(member, 1)
+            await member.wait_quiet()
+            assert recorder.turns == []
+
+            propose(member, 1)
+            member.raft_loop.schedule()
+            await member.wait_quiet()
+            assert recorder.turns == [member.raft.last_index - 2]
+
+            member.raft_loop.receive(Message(MSG_APP_RESP, me, OTHER, term, index=member.raft.last_index))
+            await member.wait_quiet()
+            assert recorder.turns[1:] == [member.raft.last_index]
 
     run(scenario())
 

@@ -234,7 +234,7 @@ def test_the_applied_index_never_goes_back() -> None:
     with pytest.raises(InvariantError, match="from 3 to 3"):
         member.applied(apply)
     with pytest.raises(InvariantError, match="from 3 to 2"):
-        member.applied(Apply([Entry(1, 2)], []))
+        member.applied(Apply([Entry(1, 2)]))
 
 
 def test_a_confirmed_read_carries_its_context_and_the_commit_index() -> None:
