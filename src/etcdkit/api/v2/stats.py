@@ -77,7 +77,7 @@ class StatsHandler:
                 "startTime": encode_time(self._leader_since.led_since_ns),
             },
             "recvAppendRequestCnt": counters.received_appends,
-            "sendAppendRequestCnt": sum(counters.sent_appends.values()),
+            "sendAppendRequestCnt": sum(each.sent_appends for each in counters.traffic.values()),
         }
 
     def _describe_followers(self) -> dict[str, object]:
@@ -95,7 +95,7 @@ class StatsHandler:
                 "minimum": trips.minimum * 1000,
                 "maximum": trips.maximum * 1000,
             },
-            "counts": {"fail": counters.sent_failures[member_id], "success": counters.sent_appends[member_id]},
+            "counts": {"fail": counters.sent_failures[member_id], "success": counters.traffic[member_id].sent_appends},
         }
 
 

@@ -49,6 +49,7 @@ class Peers:
         self._member_id = member_id
         self._raft_loop = raft_loop
         self._membership = membership
+        self._removed_ids = membership.removed_ids  # each message asks
         self._removals = removals
         self._on_removed = on_removed
         self._log = log
@@ -121,7 +122,7 @@ class Peers:
 
     def is_removed(self, member_id: int) -> bool:
         """Whether a member was removed, and may be told so. A member that has failed tells nothing."""
-        is_removed = self._membership.is_removed(member_id) and self._removals.may_tell(member_id)
+        is_removed = member_id in self._removed_ids and self._removals.may_tell(member_id)
         return is_removed and not self._raft_loop.has_failed and not self._is_learner_of_one_voter()
 
     def _is_learner_of_one_voter(self) -> bool:

@@ -97,7 +97,7 @@ class ClusterMembership:
         self._v2store = v2store
         self._backend = backend
         self._members: dict[int, Member] = {}
-        self._removed: set[int] = set()
+        self.removed_ids: set[int] = set()  # Others only read it. It is never replaced.
 
     # -- reading
 
@@ -109,10 +109,10 @@ class ClusterMembership:
         return self._members.get(member_id)
 
     def get_removed_ids(self) -> list[int]:
-        return sorted(self._removed)
+        return sorted(self.removed_ids)
 
     def is_removed(self, member_id: int) -> bool:
-        return member_id in self._removed
+        return member_id in self.removed_ids
 
     @property
     def storage_version(self) -> str:
@@ -159,7 +159,7 @@ class ClusterMembership:
 
         Upstream: RaftCluster.ValidateConfigurationChange.
         """
-        if change.node_id in self._removed:
+        if change.node_id in self.removed_ids:
             raise MemberNotFound
         try:
             self._check_known(change, verdict)
@@ -225,7 +225,7 @@ class ClusterMembership:
         removed = self._members.pop(member_id)
         self._v2store.delete(f"{MEMBERS_PREFIX}/{name}", recursive=True)
         self._v2store.create(f"{REMOVED_PREFIX}/{name}", "")
-        self._removed.add(member_id)
+        self.removed_ids.add(member_id)
         if mirror:
             self._backend.delete(buckets.MEMBERS, name.encode())
             self._backend.put(buckets.MEMBERS_REMOVED, name.encode(), records.REMOVED)
@@ -247,7 +247,7 @@ class ClusterMembership:
         """Store the name and client URLs that a member published. Ignore those of a removed one, as upstream does."""
         member = self._members.get(member_id)
         if member is None:
-            if member_id in self._removed:
+            if member_id in self.removed_ids:
                 return
             raise InvariantError(f"attributes of member {member_id:x}, which the membership has never seen")
         changed = member.with_attributes(name, list(client_urls))
@@ -328,10 +328,10 @@ class ClusterMembership:
     def recover(self) -> None:
         """Read everything from the v2 store, as a 3.5 member does; only the downgrade is read from the backend."""
         self._members.clear()
-        self._removed.clear()
+        self.removed_ids.clear()
         for member in read_members(self._v2store):
             self._members[member.id] = member
-        self._removed.update(read_removed_ids(self._v2store))
+        self.removed_ids.update(read_removed_ids(self._v2store))
         self.version = self._v2store.find_value(VERSION_PATH) or ""
         if self._members and not self.version and self.behavior.keeps_restored_version:
             self.version = read_cluster_version(self._backend)

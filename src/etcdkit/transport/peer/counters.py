@@ -15,15 +15,22 @@ OBSERVATIONS_MAX: Final = 1_024
 type Observation = tuple[int, float]
 
 
-class PeerCounters:
-    """Counts per member id. Byte counts are those of the messages, as in etcd, without the HTTP around them."""
+class PeerTraffic:
+    """What each message to or from one peer adds to. Bytes are those of the messages, as in etcd, without HTTP."""
 
     def __init__(self) -> None:
-        self.sent_bytes: defaultdict[int, int] = defaultdict(int)
-        self.received_bytes: defaultdict[int, int] = defaultdict(int)
+        self.sent_bytes = 0
+        self.received_bytes = 0
+        self.sent_appends = 0  # messages that carry entries or a new commit index
+
+
+class PeerCounters:
+    """Counts per member id."""
+
+    def __init__(self) -> None:
+        self.traffic: defaultdict[int, PeerTraffic] = defaultdict(PeerTraffic)
         self.sent_failures: defaultdict[int, int] = defaultdict(int)
         self.received_failures: defaultdict[int, int] = defaultdict(int)
-        self.sent_appends: defaultdict[int, int] = defaultdict(int)  # messages that carry entries or a new commit index
         self.received_appends = 0
         self.active: defaultdict[int, int] = defaultdict(int)  # etcd_network_active_peers: 0 or 1
         self.disconnected: defaultdict[int, int] = defaultdict(int)
@@ -37,6 +44,16 @@ class PeerCounters:
         self.round_trip_summaries: defaultdict[int, Summary] = defaultdict(Summary)
         self.snapshot_sends = Observations()
         self.snapshot_receives = Observations()
+
+    @property
+    def sent_bytes(self) -> dict[int, int]:
+        """Of the peers that have got any."""
+        return {member_id: each.sent_bytes for member_id, each in self.traffic.items() if each.sent_bytes}
+
+    @property
+    def received_bytes(self) -> dict[int, int]:
+        """Of the peers that have sent any."""
+        return {member_id: each.received_bytes for member_id, each in self.traffic.items() if each.received_bytes}
 
 
 class Summary:

@@ -8,12 +8,15 @@ is checked first, and memory is used only for bytes that have arrived, never res
 Upstream: rafthttp/message_codec.go.
 """
 
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 from google.protobuf.message import DecodeError
 
 from etcdkit.pb.raft_values import Message
 from etcdkit.raft.constants import MSG_HEARTBEAT
+
+if TYPE_CHECKING:  # only mypyc needs it
+    from mypy_extensions import u64
 
 # etcd's readBytesLimit.
 FRAME_BYTES_MAX: Final = 512 * 1024 * 1024
@@ -24,6 +27,13 @@ NOTHING: Final[list[Message]] = []
 
 class FrameError(Exception):
     """The bytes are not valid in such a stream. The connection must be closed."""
+
+
+class FrameEncoder:
+    """Encodes the messages of one connection, for the `message` stream."""
+
+    def encode(self, message: Message) -> bytes:
+        return encode_message_frame(message)
 
 
 class FrameReader:
@@ -90,10 +100,11 @@ class MessageFrames(FrameReader):
 
 def read_u64(data: bytes, position: int) -> int:
     """Return the big-endian number at `position`. Compiled code would call `struct` by name."""
-    value = 0
+    value: u64 = 0
     for at in range(position, position + U64_BYTES):
-        value = value << 8 | data[at]
-    return value
+        byte: u64 = data[at]
+        value = value << 8 | byte
+    return int(value)
 
 
 def encode_u64(value: int) -> bytes:

@@ -20,6 +20,7 @@ from etcdkit.pb.raft_values import Entry, Message
 from etcdkit.raft.constants import MSG_APP
 from etcdkit.transport.peer.frames import (
     FRAME_BYTES_MAX,
+    FrameEncoder,
     FrameError,
     FrameReader,
     decode_message,
@@ -35,7 +36,7 @@ _MESSAGE: Final = 2
 MSGAPP_LINK_HEARTBEAT_FRAME: Final = b"\x00"
 
 
-class MsgAppEncoder:
+class MsgAppEncoder(FrameEncoder):
     """The sending side of one connection."""
 
     def __init__(self) -> None:

@@ -38,7 +38,7 @@ class Peer:
     def __init__(self, member_id: int, urls: Sequence[str], *, world: World, message_filter: MessageFilter) -> None:
         self.member_id = member_id
         self._world = world
-        self._counters = world.counters
+        self._traffic = world.counters.traffic[member_id]
         self._picker = UrlPicker(urls)
         log_info(world.log, "starting remote peer", remote_peer_id=format_id(member_id))
         self.status = PeerStatus(member_id, loop=world.loop, logger=world.log, counters=world.counters)
@@ -75,7 +75,7 @@ class Peer:
         for message in leave_out_covered(messages):
             (appends if message.type == MSG_APP else proposals if message.type == MSG_PROP else others).append(message)
         if appends:
-            self._counters.sent_appends[self.member_id] += len(appends)
+            self._traffic.sent_appends += len(appends)
             self._send_on(self._append_writer, appends)
         if others:
             self._send_on(self._message_writer, others)

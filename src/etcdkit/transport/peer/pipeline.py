@@ -111,7 +111,7 @@ class Pipeline:
     def _posted(self, message: Message, size_bytes: int) -> None:
         if self._status is not None:
             self._status.activate()
-        self._world.counters.sent_bytes[self._member_id] += size_bytes
+        self._world.counters.traffic[self._member_id].sent_bytes += size_bytes
         if message.type == MSG_SNAP:
             self._world.receiver.report_snapshot(self._member_id, True)
 

@@ -17,7 +17,7 @@ class Reception:
         self.snapshot_count = 0  # being received
 
     def count_received(self, sender: int, size_bytes: int) -> None:
-        self.world.counters.received_bytes[self.known(sender)] += size_bytes
+        self.world.counters.traffic[self.known(sender)].received_bytes += size_bytes
 
     def count_failure(self, sender: int) -> None:
         self.world.counters.received_failures[self.known(sender)] += 1

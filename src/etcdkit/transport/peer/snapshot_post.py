@@ -87,7 +87,7 @@ async def post_snapshot(
         reader = IncomingAnswer(connection)
         head = request_head(world, url, "POST", path, fields)
         connection.ask(head, reader, frame, body_bytes_max=ANSWER_BODY_BYTES_MAX)
-        world.counters.sent_bytes[message.to] += len(frame)
+        world.counters.traffic[message.to].sent_bytes += len(frame)
         await _write_file(world, message.to, connection, reader, database, size)
         check_post_answer(await wait_answer(reader, PATIENCE_SECONDS), path, message.to)
     finally:
@@ -110,7 +110,7 @@ async def _write_file(
         if reader.has_come:
             return
         connection.write(piece)
-        world.counters.sent_bytes[member_id] += len(piece)
+        world.counters.traffic[member_id].sent_bytes += len(piece)
         position += len(piece)
         try:
             async with asyncio.timeout(PATIENCE_SECONDS):

@@ -18,6 +18,7 @@ class StreamBody:
         self._member_id = member_id
         self._clock = world.loop.time
         self._counters = world.counters
+        self._traffic = world.counters.traffic[member_id]
         self._message_filter = message_filter
         self._frames = kind.decoder(local=world.identity.member_id, remote=member_id)
         self._has_appends = kind is MSGAPP_STREAM
@@ -47,7 +48,7 @@ class StreamBody:
             if len(self._refusal) > ANSWER_BODY_BYTES_MAX:
                 self._end(PeerFailure("the response is too large"))
             return
-        self._counters.received_bytes[self._member_id] += len(data)
+        self._traffic.received_bytes += len(data)
         self.heard_at = self._clock()
         try:
             messages = self._frames.feed(data)

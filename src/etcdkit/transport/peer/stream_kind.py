@@ -1,10 +1,8 @@
 """The two kinds of streams between members, with their names, paths and codecs."""
 
-from collections.abc import Callable
 from typing import Final
 
-from etcdkit.pb.raft_values import Message
-from etcdkit.transport.peer.frames import LINK_HEARTBEAT_FRAME, FrameReader, MessageFrames, encode_message_frame
+from etcdkit.transport.peer.frames import LINK_HEARTBEAT_FRAME, FrameEncoder, FrameReader, MessageFrames
 from etcdkit.transport.peer.msgapp import MSGAPP_LINK_HEARTBEAT_FRAME, MsgAppEncoder, MsgAppFrames
 
 STREAM_PREFIX: Final = "/raft/stream/"
@@ -19,9 +17,9 @@ class StreamKind:
         self.link_heartbeat = link_heartbeat
         self.waiting_bytes_max = waiting_bytes_max
 
-    def encoder(self) -> Callable[[Message], bytes]:
+    def encoder(self) -> FrameEncoder:
         """Return the encoder of a new connection."""
-        return MsgAppEncoder().encode if self is MSGAPP_STREAM else encode_message_frame
+        return MsgAppEncoder() if self is MSGAPP_STREAM else FrameEncoder()
 
     def decoder(self, *, local: int, remote: int) -> FrameReader:
         """Return the decoder of a new connection."""

@@ -11,7 +11,6 @@ Upstream: rafthttp/stream.go, streamWriter.
 """
 
 import asyncio
-from collections.abc import Callable
 from typing import Protocol
 
 from etcdkit.base.ids import format_id
@@ -42,11 +41,12 @@ class StreamWriter:
         self._member_id = member_id
         self._world = world
         self._counters = world.counters
+        self._traffic = world.counters.traffic[member_id]
         self._waiting_bytes_max = kind.waiting_bytes_max
         self._status = status
         self._down_check = down_check
         self._stream: OutgoingStream | None = None
-        self._encode: Callable[[Message], bytes] = kind.encoder()
+        self._encoder = kind.encoder()
         self._timer: asyncio.TimerHandle | None = None
         self._written_bytes = 0
         self._taken_bytes = 0
@@ -64,7 +64,7 @@ class StreamWriter:
             self._close_stream()
             self._log_warn("closed TCP streaming connection with remote peer")
         self._stream = stream
-        self._encode = self.kind.encoder()
+        self._encoder = self.kind.encoder()
         self._written_bytes = self._taken_bytes = 0
         self._taken_at = self._world.loop.time()
         self._timer = self._world.loop.call_later(self._world.timeouts.link_heartbeat_seconds, self._tick)
@@ -81,18 +81,19 @@ class StreamWriter:
     def send(self, messages: list[Message]) -> int:
         """Write the messages; return how many were accepted, counted from the first. The stream must be attached."""
         assert self._stream is not None
-        room = self._waiting_bytes_max - self._stream.transport.get_write_buffer_size()
+        transport = self._stream.transport
+        room = self._waiting_bytes_max - transport.get_write_buffer_size()
         frames: list[bytes] = []
         size = 0
         for message in messages:
             # The message that passes the limit is still sent: one larger than the limit could otherwise never be sent.
             if size >= room:
                 break
-            frame = self._encode(message)
+            frame = self._encoder.encode(message)
             size += len(frame)
             frames.append(frame)
         if frames:
-            self._write(frames, size)
+            self._write(transport, frames, size)
         return len(frames)
 
     def lost(self, stream: OutgoingStream, error: Exception | None) -> None:
@@ -123,18 +124,17 @@ class StreamWriter:
             return
         if waiting == 0:
             # If other bytes are still waiting, a heartbeat is not needed.
-            self._write([self.kind.link_heartbeat], len(self.kind.link_heartbeat))
+            self._write(self._stream.transport, [self.kind.link_heartbeat], len(self.kind.link_heartbeat))
         self._timer = self._world.loop.call_later(self._world.timeouts.link_heartbeat_seconds, self._tick)
 
     # ---- bytes
 
-    def _write(self, frames: list[bytes], size: int) -> None:
+    def _write(self, transport: asyncio.Transport, frames: list[bytes], size: int) -> None:
         """Write the frames as one chunk of the answer."""
-        assert self._stream is not None
-        chunk = b"%x\r\n%b\r\n" % (size, b"".join(frames))
+        chunk = b"%b\r\n%b\r\n" % (b"%x" % size, b"".join(frames))  # compiled, a format with only %b is fast
         self._written_bytes += len(chunk)
-        self._counters.sent_bytes[self._member_id] += size
-        self._stream.transport.write(chunk)
+        self._traffic.sent_bytes += size
+        transport.write(chunk)
 
     def _drop(self, action: str, error: Exception) -> None:
         self._status.deactivate(action, self.kind.name, error)

@@ -22,7 +22,7 @@ def test_peers_are_named_by_their_ids(tmp_path: Path) -> None:
         async with running_server(tmp_path) as (server, _):
             counters = server.peers.network.metrics()
             counters.active[0xABC] = 1
-            counters.sent_bytes[0xABC] = 70
+            counters.traffic[0xABC].sent_bytes = 70
             counters.round_trips.add(0xABC, 0.5)
             counters.snapshot_receives.add(0xDEF, 2.0)
             refresh(server)

@@ -14,4 +14,4 @@ def test_observations_are_taken_once_and_the_oldest_go() -> None:
 
 
 def test_a_member_that_nothing_is_known_of_counts_zero() -> None:
-    assert PeerCounters().sent_bytes[5] == 0
+    assert PeerCounters().traffic[5].sent_bytes == 0

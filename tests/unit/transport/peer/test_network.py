@@ -317,8 +317,10 @@ def test_bytes_are_counted_on_both_sides(tmp_path: Path) -> None:
         async with Both(tmp_path) as both:
             sent, received = both.one.network.metrics(), both.two.network.metrics()
             both.one.network.send([sample(MSG_APP, to=2, from_=1)])
-            await until(lambda: both.two.recorder.received and received.received_bytes[1] == sent.sent_bytes[2])
-            assert sent.sent_bytes[2] > len(ANY_BYTES)
+            await until(
+                lambda: both.two.recorder.received and received.traffic[1].received_bytes == sent.traffic[2].sent_bytes
+            )
+            assert sent.traffic[2].sent_bytes > len(ANY_BYTES)
             assert sent.active[2] == 1
             await until(lambda: sent.round_trips.take())
 

@@ -32,10 +32,10 @@ def test_no_more_is_read_than_the_peer_takes(tmp_path: Path) -> None:
         message = Message(MSG_SNAP, 2, 1, 3, snapshot=Snapshot(b"", 4, 3))
         one.network.send_snapshot(message, BytesDatabase(bytes(SIZE)))
         counters = one.network.metrics()
-        await until(lambda: counters.sent_bytes[2] > PIECE_BYTES)
+        await until(lambda: counters.traffic[2].sent_bytes > PIECE_BYTES)
         for _ in range(200):
             await asyncio.sleep(0.001)
-        assert counters.sent_bytes[2] < SIZE // 2
+        assert counters.traffic[2].sent_bytes < SIZE // 2
         assert counters.snapshot_send_inflights[2] == 1
         may_go_on.set()
         await until(lambda: one.recorder.snapshots_reported == [(2, False)])

@@ -14,7 +14,7 @@ def test_paths_and_names_are_etcds() -> None:
 
 def test_what_one_side_of_a_kind_encodes_the_other_decodes() -> None:
     for kind in STREAM_KINDS:
-        encode, frames = kind.encoder(), kind.decoder(local=1, remote=2)
+        encode, frames = kind.encoder().encode, kind.decoder(local=1, remote=2)
         got = [
             message
             for data in (
@@ -30,7 +30,7 @@ def test_what_one_side_of_a_kind_encodes_the_other_decodes() -> None:
 def test_each_connection_has_an_encoder_of_its_own() -> None:
     """What one peer was sent says nothing about what another has."""
     message = Message(MSG_APP, 1, 2, 3, 3, 4)
-    first, second = MSGAPP_STREAM.encoder(), MSGAPP_STREAM.encoder()
+    first, second = MSGAPP_STREAM.encoder().encode, MSGAPP_STREAM.encoder().encode
 
     assert first(message)[0] == second(message)[0] == 2 and first(message)[0] == 1
 
