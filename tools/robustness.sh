@@ -2,11 +2,16 @@
 # Runs etcd's own robustness suite against this checkout. The Makefile calls it. It needs Go and user namespaces.
 #
 # The suite injects faults under load, and checks the history against its model of etcd. It is built from its Go module
-# into .reference/robustness. COUNT (default 2) repeats each scenario with other random faults; ONLY selects tests.
+# into .reference/robustness. tests/robustness has the failpoints, and chooses the scenarios.
+#
+#   COUNT=10      runs each fault ten times instead of once. Above 1, it adds the scenarios of upstream's past bugs.
+#   ONLY=compact  runs the faults whose names match this regular expression
 set -eu
 cd "$(dirname "$0")/.."
 root=$PWD
 version=3.7.5
+older_version=3.6.18
+count=${COUNT:-1}
 sources=$root/.reference/robustness
 output=$root/build/robustness
 export GOFLAGS=-mod=mod CGO_ENABLED=0
@@ -33,43 +38,78 @@ build_suite() {
   # The proxy between peers blocks when its queue of errors is full, and the suite does not read that queue.
   replace pkg/proxy/server.go 'chan error, 16\)' 'chan error, 1<<16)'
   cd tests
-  # Failpoints are compiled into upstream's program. Kills, partitions and membership changes need none.
-  replace framework/e2e/cluster.go 'GoFailEnabled = enabled' 'GoFailEnabled = false'
-  # The verdict must not depend on the speed of the machine.
-  replace robustness/traffic/traffic.go 'MinimalQPS: +[0-9]+' 'MinimalQPS: 5'
+  cp "$root/tests/robustness/each_fault_test.go" robustness
+  echo 'var All = allFailpoints' >>robustness/failpoint/failpoint.go
+  # A follower needs a snapshot only after some 800 writes. A busy machine takes more than a minute for them.
+  replace robustness/failpoint/failpoint.go 'triggerTimeout = time.Minute' 'triggerTimeout = 3 * time.Minute'
+  # If this compaction times out, the suite leaves it out of the history, although it may take effect.
+  replace robustness/failpoint/trigger.go 'WithTimeout\(ctx, time.Second\)' 'WithTimeout(ctx, triggerTimeout)'
   # The module expects its siblings beside it, as in etcd's repository. The suite does not use the cache module.
   for sibling in $(awk '$2 == "=>" && $3 ~ /^\.\./ && $3 != "../pkg" { print $1 }' go.mod); do
     go mod edit -dropreplace="$sibling"
   done
   go mod edit -droprequire=go.etcd.io/etcd/cache/v3
-  go test -c -vet=off -gcflags=all=-dwarf=false -o "$sources/suite" ./robustness
+  GOGC=${GOGC:-400} go test -c -vet=off -gcflags=all=-dwarf=false -o "$suite" ./robustness
+}
+
+write_programs() {
+  mkdir -p "$output/bin"
+  ln -s "$root/.reference/$version"/{etcdctl,etcdutl} "$output/bin"
+  # The suite asks for the version many times in each scenario.
+  "$root/.venv/bin/etcd" --behave-as="${version%.*}" --version >"$output/version"
+  cat >"$output/bin/etcd" <<END
+#!/bin/sh
+[ "\$1" = --version ] && exec cat "$output/version"
+export ETCD_BEHAVE_AS=${version%.*} PYTHONPATH="$root"
+exec "$root/.venv/bin/python" -m tests.robustness.launcher "\$@"
+END
+  # Upstream cannot open our store. So a downgrade exports the directory first, as the manual says.
+  cat >"$output/bin/etcd-last-release" <<END
+#!/bin/sh -e
+data=\$(printf '%s\n' "\$@" | sed -n 's/^--data-dir=//p')
+if [ -e "\$data/member/snap/db-lock" ]; then
+  "$root/.venv/bin/etcdutl" export-data-dir "\$data.export" --data-dir "\$data"
+  rm -r "\$data"
+  mv "\$data.export" "\$data"
+fi
+exec "$root/.reference/$older_version/etcd" "\$@"
+END
+  chmod +x "$output/bin/etcd" "$output/bin/etcd-last-release"
+}
+
+# A skipped run counts as failed: the suite skips if a member does not serve its failpoints.
+print_table() {
+  awk '/^    --- / {
+         name = $3; sub(/^[^\/]*\//, "", name)
+         if (!runs[name]++) names[++count] = name
+         total++
+         if ($2 != "PASS:") { failures[name]++; failed++ }
+       }
+       END {
+         printf "%-48s %4s %6s\n", "fault", "runs", "failed"
+         for (i = 1; i <= count; i++) printf "%-48s %4d %6d\n", names[i], runs[names[i]], failures[names[i]]
+         printf "%d runs, %d failed\n", total, failed
+         exit (failed || !total)
+       }' "$output/log"
 }
 
 tools/build_etcd.sh $version
-[ -x "$sources/suite" ] || build_suite
-
+tools/build_etcd.sh $older_version
+suite=$sources/suite-$(cat tools/robustness.sh tests/robustness/each_fault_test.go | sha256sum | cut -c-16)
+[ -x "$suite" ] || build_suite
 rm -rf "$output"
-mkdir -p "$output/bin"
-ln -s "$root/.reference/$version"/{etcdctl,etcdutl} "$output/bin"
-cat >"$output/bin/etcd" <<END
-#!/bin/sh
-export ETCD_BEHAVE_AS=${version%.*}
-exec "$root/.venv/bin/etcd" "\$@"
-END
-chmod +x "$output/bin/etcd"
+write_programs
 
 echo "the log and the reports of failures are in build/robustness"
 cd "$sources/tests/robustness"
-export RESULTS_DIR=$output/reports
+# EXPECT_DEBUG adds the lines that the members log.
+export RESULTS_DIR=$output/reports EXPECT_DEBUG=true
+tests=TestEachFault
+[ "$count" = 1 ] || tests='(TestEachFault|TestPastBugs)'
 status=0
 # The suite uses fixed ports, and may leave members running. Namespaces contain both.
 unshare --user --map-root-user --net --pid --mount-proc --kill-child sh -c 'ip link set lo up && "$@"' sh \
-  "$sources/suite" -bin-dir="$output/bin" -test.v -test.timeout=2h -test.count="${COUNT:-2}" \
-  -test.run="${ONLY:-TestRobustnessExploratory}" >"$output/log" 2>&1 || status=$?
-
-# A scenario is indented once, and its fault twice. A scenario can fail before it has chosen a fault.
-awk '/^        --- / { print }
-     /^        --- PASS/ { passed++ }
-     /^    --- FAIL/ { failed++ }
-     END { printf "%d passed, %d failed\n", passed, failed; exit !passed }' "$output/log"
+  "$suite" -bin-dir="$output/bin" -test.v -test.timeout="${count}h" -test.count="$count" \
+  -test.run="$tests/(${ONLY:-.})" >"$output/log" 2>&1 || status=$?
+print_table
 exit $status

@@ -47,6 +47,7 @@ NOT_RUN: Final = {
     "   podman run --rm -v /var/lib": "the same; `make kubernetes` with --move-from exports and renames",
     "$ ETCDKIT_PURE=1 make dev": "builds this checkout anew, and runs all tests",
     "$ make power ": "needs the checkout and root, and runs for minutes; it is a step of the gate",
+    "$ make robustness ": "needs the checkout and Go, and runs for minutes; it is a step of the gate",
     "$ make compare ": "needs the checkout, and runs for minutes; tests/compare runs a sample",
 }
 
