@@ -84,6 +84,7 @@ class ExpirySource(Protocol):
     def is_primary(self) -> bool: ...
     def may_have_expired(self, now: float) -> bool: ...
     def expired(self, now: float, limit: int) -> list[int]: ...
+    def is_expired(self, lease_id: int, now: float) -> bool: ...
 
 
 class RevokePacer:
@@ -116,7 +117,8 @@ class RevokePacer:
         due: list[int] = []
         while self._waiting and len(self._in_flight) < REVOKES_IN_FLIGHT_MAX:
             lease_id = self._waiting.popleft()
-            if lease_id not in self._in_flight:
+            # While the id has waited here, a client may have revoked the lease, and granted a new one with that id.
+            if lease_id not in self._in_flight and self._source.is_expired(lease_id, now):
                 self._in_flight.add(lease_id)
                 due.append(lease_id)
         return due

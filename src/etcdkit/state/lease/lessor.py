@@ -269,6 +269,11 @@ class Lessor:
         """Return at most `limit` leases to propose a revoke for. A lease that is not revoked comes again after 3 s."""
         return self._queue.take_expired(self._leases, now, limit)
 
+    def is_expired(self, lease_id: int, now: float) -> bool:
+        """Return whether the lease exists, and its time is over."""
+        lease = self._leases.get(lease_id)
+        return lease is not None and lease.deadline <= now
+
     def due_checkpoints(self, now: float) -> list[tuple[int, int]]:
         """Return (lease id, remaining TTL) to propose as checkpoints, at most one batch."""
         due: list[tuple[int, int]] = []

@@ -32,6 +32,9 @@ class Source:
         taken, self._left = self._left[:limit], self._left[limit:]
         return taken
 
+    def is_expired(self, lease_id: int, now: float) -> bool:
+        return True
+
 
 def test_at_most_sixteen_in_flight() -> None:
     pacer = RevokePacer(Source(40))

@@ -9,6 +9,7 @@ from sortedcontainers import SortedList
 
 from etcdkit.base.errors import EtcdError, LeaseExist, LeaseNotFound, LeaseTTLTooLarge
 from etcdkit.pb import rpc_pb2
+from etcdkit.state.lease.expiry import REVOKES_IN_FLIGHT_MAX, RevokePacer
 from etcdkit.state.lease.lease import SORTED_AT_ONCE_MAX, Lease, attach_all, decode_lease, encode_lease_key
 from etcdkit.state.lease.lessor import Lessor, NotPrimary, minimum_ttl_seconds
 from etcdkit.state.mvcc.answer import run_steps
@@ -350,3 +351,19 @@ def test_only_a_thread_attaches_restored_keys_one_by_one(monkeypatch, is_on_thre
 
     assert list(lease.keys) == sorted(keys)
     assert len(added) == expected
+
+
+def test_an_id_that_is_granted_again_is_not_revoked_for_its_earlier_expiry(member):
+    last = REVOKES_IN_FLIGHT_MAX + 2
+    for lease_id in range(1, last + 1):
+        member.grant(lease_id, 5)
+    member.now += 5
+    pacer = RevokePacer(member.lessor)
+    in_flight = pacer.take_due(member.now)
+
+    run_steps(member.lessor.revoke_steps(last))
+    member.grant(last, 600)
+    for lease_id in in_flight:
+        pacer.finish(lease_id)
+
+    assert pacer.take_due(member.now) == [last - 1]
