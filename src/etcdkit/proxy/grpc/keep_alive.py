@@ -1,13 +1,13 @@
 """LeaseKeepAlive of the gRPC proxy: sends the renewals of all clients to a member over one stream per token.
 
-If several clients renew the same lease at the same time, one renewal is sent, and all get its answer.
+If several clients renew the same lease at the same time, one renewal is sent, and all get its answer. None joins a
+renewal that was sent already: the member may have answered that one long ago, or before a revocation.
 
 If the stream fails, pending renewals are sent to another member: renewing a lease twice does no harm. If no member
 answers, the clients' calls fail. Upstream: server/proxy/grpcproxy/lease.go.
 """
 
 import asyncio
-from collections import defaultdict
 
 from etcdkit.base.errors import UNAVAILABLE, EtcdError
 from etcdkit.base.loop.tasks import TaskOwner
@@ -68,20 +68,21 @@ class Renewals:
         self.task: asyncio.Task[None] | None = None
         self._token = token
         self._members = members
-        self._waiting: defaultdict[int, list[ProxiedKeepAlive]] = defaultdict(list)  # By lease.
-        self._unsent: asyncio.Queue[int] = asyncio.Queue()
+        # By lease: the calls that wait for the next renewal, and for the one in flight.
+        self._waiting: dict[int, list[ProxiedKeepAlive]] = {}
+        self._sent: dict[int, list[ProxiedKeepAlive]] = {}
+        self._unsent: asyncio.Queue[int] = asyncio.Queue()  # Invariant: the leases in `_waiting`, but not in `_sent`.
         self._was_answered = False  # On the current stream.
 
     def renew(self, lease_id: int, call: ProxiedKeepAlive) -> None:
         """Renew a lease for the call, which will be answered or fail."""
-        waiting = self._waiting[lease_id]
-        waiting.append(call)
-        if len(waiting) == 1:
+        if lease_id not in self._waiting and lease_id not in self._sent:
             self._unsent.put_nowait(lease_id)
+        self._waiting.setdefault(lease_id, []).append(call)
 
     def leave(self, call: ProxiedKeepAlive) -> None:
         self.calls.pop(call, None)
-        for waiting in self._waiting.values():
+        for waiting in (*self._waiting.values(), *self._sent.values()):
             waiting[:] = [each for each in waiting if each is not call]
         if not self.calls and self.task is not None:
             self.task.cancel()
@@ -95,6 +96,9 @@ class Renewals:
             try:
                 await self._exchange()
             except EtcdError as error:
+                while self._sent:
+                    lease_id, calls = self._sent.popitem()
+                    self._waiting.setdefault(lease_id, []).extend(calls)
                 failures = 1 if self._was_answered else failures + 1
                 if classify(error) not in MEMBER_LOST or failures > len(self._members.endpoints):
                     self._fail(error)
@@ -111,19 +115,29 @@ class Renewals:
         async def send() -> None:
             while True:
                 lease_id = await self._unsent.get()
+                self._sent[lease_id] = self._waiting.pop(lease_id)
                 await stream.write(rpc.LeaseKeepAliveRequest(ID=lease_id).SerializeToString())
 
         sending = asyncio.create_task(send())
         try:
             while (message := await stream.read()) is not None:
                 self._was_answered = True
-                for call in self._waiting.pop(rpc.LeaseKeepAliveResponse.FromString(message).ID, ()):
-                    call.answer(message)
+                self._answer(message)
         finally:
             stream.cancel()
             sending.cancel()
             await asyncio.gather(sending, return_exceptions=True)
         raise EtcdError("the member ended the keep-alive stream", UNAVAILABLE)
+
+    def _answer(self, message: bytes) -> None:
+        lease_id = rpc.LeaseKeepAliveResponse.FromString(message).ID
+        calls = self._sent.pop(lease_id, None)
+        if calls is None:
+            return
+        if lease_id in self._waiting:
+            self._unsent.put_nowait(lease_id)
+        for call in calls:
+            call.answer(message)
 
     def _fail(self, error: EtcdError) -> None:
         waiting = {call for group in self._waiting.values() for call in group}

@@ -20,7 +20,7 @@ def told(client: FakeCall) -> list[tuple[int, int]]:
     return [(answer.ID, answer.TTL) for answer in answers]
 
 
-def test_clients_share_a_stream_and_renewals_under_way() -> None:
+def test_clients_share_a_stream_and_renewals_that_are_not_sent_yet() -> None:
     async def run() -> None:
         async with scripted_member() as member, open_members(member.address) as (members, tasks):
             proxy = KeepAliveProxy(members, tasks)
@@ -41,6 +41,28 @@ def test_clients_share_a_stream_and_renewals_under_way() -> None:
                 call.on_close(0)
             await until(lambda: member.streams[0].is_closed)
             assert len(member.streams) == 1
+
+    asyncio.run(run())
+
+
+def test_a_renewal_gets_no_answer_that_is_older_than_itself() -> None:
+    """The lease is revoked while the member's first answer is on its way."""
+
+    async def run() -> None:
+        async with scripted_member() as member, open_members(member.address) as (members, tasks):
+            proxy = KeepAliveProxy(members, tasks)
+            early, late = FakeCall(), FakeCall()
+            renew(proxy.open(early), 7)
+            await until(lambda: member.streams and member.streams[0].received)
+            renew(proxy.open(late), 7)
+            member.streams[0].send(rpc.LeaseKeepAliveResponse(ID=7, TTL=9))
+            await until(lambda: early.written)
+            assert (told(early), told(late)) == ([(7, 9)], [])
+
+            await until(lambda: len(member.streams[0].received) == 2)
+            member.streams[0].send(rpc.LeaseKeepAliveResponse(ID=7, TTL=0))
+            await until(lambda: late.written)
+            assert (told(early), told(late)) == ([], [(7, 0)])
 
     asyncio.run(run())
 
