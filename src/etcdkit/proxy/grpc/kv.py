@@ -1,4 +1,8 @@
-"""The KV service of the gRPC proxy: answers some reads from the cache, and removes changed keys from it."""
+"""The KV service of the gRPC proxy: answers some reads from the cache, and removes changed keys from it.
+
+A request is encoded again, as by upstream's proxy, so that a member reads it as the cache does. Some clients send an
+empty `range_end`, which older upstream members take for "all later keys".
+"""
 
 from typing import Final
 
@@ -92,11 +96,10 @@ class KvProxy:
         *,
         is_repeatable: bool = False,
     ) -> bytes:
+        message = await self._forwarding.ask(call, request.SerializeToString(), is_repeatable=is_repeatable)
         if not self._namespace.prefix:
-            return await self._forwarding.ask(call, call.message, is_repeatable=is_repeatable)
-        answer = kind.FromString(
-            await self._forwarding.ask(call, request.SerializeToString(), is_repeatable=is_repeatable)
-        )
+            return message
+        answer = kind.FromString(message)
         self._namespace.take_from(answer)
         return answer.SerializeToString()
 

@@ -10,17 +10,22 @@ from collections.abc import Iterable
 from itertools import chain
 from typing import Final
 
+from google.protobuf.message import DecodeError
+
 from etcdkit.base.errors import TooManyOps
 from etcdkit.client.rpc.request import ZERO_BYTE, prefix_end
 from etcdkit.pb import kv_pb2 as kv
 from etcdkit.pb import rpc_pb2 as rpc
 from etcdkit.state.mvcc.answer import Steps
+from etcdkit.state.mvcc.txn_plan import malformed
 
 type Ranged = rpc.RangeRequest | rpc.DeleteRangeRequest | rpc.WatchCreateRequest | rpc.Compare
 type KvResponse = rpc.RangeResponse | rpc.PutResponse | rpc.DeleteRangeResponse | rpc.TxnResponse
 
 # Each level of a transaction holds a copy of all levels below it.
 NESTED_BYTES_MAX: Final = 64 << 20
+# Each level also takes a frame of Python's stack. Members accept 128 levels by default.
+LEVELS_MAX: Final = 512
 
 
 class Namespace:
@@ -45,9 +50,8 @@ class Namespace:
         if self.prefix and message.key:
             message.key = self.prefix + message.key
 
-    def add_to_txn_steps(self, message: rpc.TxnRequest, held_bytes: int = 0) -> Steps[None]:
-        if not self.prefix:
-            return
+    def add_to_txn_steps(self, message: rpc.TxnRequest, held_bytes: int = 0, level: int = 1) -> Steps[None]:
+        """Add the prefix on all levels. Nested transactions are bytes, which are encoded again even without one."""
         for compare in message.compare:
             yield
             self.add_to_range(compare)
@@ -62,10 +66,13 @@ class Namespace:
                 self.add_to_range(operation.request_delete_range)
             elif kind == "request_txn":
                 size = held_bytes + len(operation.request_txn)
-                if size > NESTED_BYTES_MAX:
+                if size > NESTED_BYTES_MAX or level >= LEVELS_MAX:
                     raise TooManyOps
-                nested = rpc.TxnRequest.FromString(operation.request_txn)
-                yield from self.add_to_txn_steps(nested, size)
+                try:
+                    nested = rpc.TxnRequest.FromString(operation.request_txn)
+                except DecodeError:
+                    raise malformed() from None
+                yield from self.add_to_txn_steps(nested, size, level + 1)
                 operation.request_txn = nested.SerializeToString()
 
     def _add_to_interval(self, message: Ranged) -> None:

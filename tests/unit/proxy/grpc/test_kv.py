@@ -20,6 +20,7 @@ from etcdkit.proxy.grpc.namespace import Namespace
 from etcdkit.proxy.grpc.range_cache import RangeCache
 from etcdkit.transport.flow.budget import Budget
 from etcdkit.transport.http2.server import UnaryMethod
+from tests.support.compat.encodings import field
 from tests.support.patience import until
 from tests.support.transport.by_hand import MIB, fill, in_use
 from tests.unit.proxy.grpc.proxied_call import ProxiedCall, ask
@@ -149,6 +150,28 @@ def test_a_namespace_is_not_seen() -> None:
         assert all(b"p/a" in message for message in messages)
 
     play(scenario, b"p/")
+
+
+@pytest.mark.parametrize(
+    ("path", "handler", "wrap"),
+    [
+        (KV_RANGE.path, "range", lambda keys: keys),
+        (KV_DELETE_RANGE.path, "delete_range", lambda keys: keys),
+        (KV_TXN.path, "txn", lambda keys: field(2, field(3, keys))),
+        (KV_TXN.path, "txn", lambda keys: field(2, field(4, field(3, field(3, keys))))),
+    ],
+    ids=["range", "deletion", "transaction", "nested transaction"],
+)
+def test_an_empty_range_end_reaches_no_member(path, handler, wrap):
+    async def run():
+        async with scripted_member() as member, open_members(member.address) as (members, tasks):
+            forwarding = Forwarding(members, tasks)
+            proxy = KvProxy(forwarding, Namespace(b""), RangeCache(lambda: 0.0))
+            call = ProxiedCall(path, wrap(field(1, b"a") + field(2, b"")))
+            await ask(forwarding.answering(getattr(proxy, handler)), call)
+            assert [message for _, message, _ in member.calls] == [wrap(field(1, b"a"))]
+
+    asyncio.run(run())
 
 
 def test_garbage_is_refused() -> None:

@@ -2,11 +2,11 @@
 
 import pytest
 
-from etcdkit.base.errors import TooManyOps
+from etcdkit.base.errors import EtcdError, TooManyOps
 from etcdkit.client.rpc import request as build
 from etcdkit.pb import kv_pb2 as kv
 from etcdkit.pb import rpc_pb2 as rpc
-from etcdkit.proxy.grpc.namespace import Namespace
+from etcdkit.proxy.grpc.namespace import LEVELS_MAX, Namespace
 
 SPACE = Namespace(b"p/")
 
@@ -84,3 +84,18 @@ def test_a_deep_transaction_is_refused_before_its_copies_fill_the_memory():
 
     with pytest.raises(TooManyOps):
         list(SPACE.add_to_txn_steps(request))
+
+
+def test_the_levels_of_a_transaction_are_limited():
+    request = build.txn_request([], [build.put_request(b"a", b"")])
+    for _ in range(LEVELS_MAX - 1):
+        request = build.txn_request([], [request])
+    list(SPACE.add_to_txn_steps(request))
+
+    with pytest.raises(TooManyOps):
+        list(SPACE.add_to_txn_steps(build.txn_request([], [request])))
+
+
+def test_a_malformed_nested_transaction_is_refused():
+    with pytest.raises(EtcdError, match="error unmarshalling request"):
+        list(SPACE.add_to_txn_steps(rpc.TxnRequest(success=[rpc.RequestOp(request_txn=b"\xff")])))
