@@ -10,7 +10,7 @@ from etcdkit.api.ops.web_guard import WebGuard
 from etcdkit.base.go.urls import is_local, parse_url
 from etcdkit.embed.settings.config import Config
 
-# By these, a container of Docker or Podman reaches its host. Nobody can register a name below `internal`.
+# By these, a container of Docker or Podman reaches its host. Names below `internal` cannot be registered.
 CONTAINER_HOST_NAMES: Final = ("host.docker.internal", "gateway.docker.internal", "host.containers.internal")
 
 

@@ -199,7 +199,7 @@ def _find_queues(leases: Iterable[_Lease]) -> Sequence[bytes]:
 
 
 async def _read_places(calls: ClusterCalls, name: bytes) -> list[kv_pb2.KeyValue]:
-    """Return who holds a lock and who waits, in the order of their coming; nobody if the user may not read all."""
+    """Return a lock's holder and waiters, in the order of their arrival; none if the user may not read all keys."""
     try:
         answer = await calls.call(method.KV_RANGE, range_request(name + b"/", prefix=True))
     except EtcdError as error:

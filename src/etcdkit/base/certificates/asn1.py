@@ -1,4 +1,4 @@
-"""Reads ASN.1 values in DER (X.690), for certificates and CRLs. Whatever it cannot read raises a ValueError."""
+"""Reads ASN.1 values in DER (X.690), for certificates and CRLs. Input that it cannot read raises ValueError."""
 
 from collections.abc import Iterator
 from datetime import datetime

@@ -1,6 +1,6 @@
 """Keeps apart the jobs whose workers have died, so that only the job that kills its worker runs out of attempts.
 
-A process that dies takes all its jobs with it, and nobody knows which one was the cause. Each of them is a suspect.
+A process that dies takes all its jobs with it, and it is unknown which one was the cause. Each of them is a suspect.
 
 Rules
   * A process runs one suspect at a time, for all its clients and queues. Other jobs run beside it.

@@ -53,7 +53,7 @@ class End(Enum):
 
 
 def is_permanent(error: EtcdError) -> bool:
-    """Return whether a request of the worker itself will be refused until somebody changes a setting."""
+    """Return whether a request of the worker itself will be refused until an operator changes a setting."""
     if isinstance(error, (Closed, LeaseLost)) or CLOSED_REASON in (error.reason, error.text):
         return False
     return classify(error) is Failure.FINAL or isinstance(error, UserEmpty)

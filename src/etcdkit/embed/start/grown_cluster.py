@@ -1,6 +1,6 @@
 """Stops the first member of a grown cluster, if it has lost its data and has begun again alone.
 
-Its flags list only itself, so its start has asked nobody. But the former cluster still dials it, and the transport
+Its flags list only itself, so its start has asked no peer. But the former cluster still dials it, and the transport
 refuses those calls, since the new founding has drawn another ID. This module asks the caller who its members are.
 With the ID of the flags, the calls arrive, and `server.membership.peers` notices them.
 """

@@ -17,7 +17,7 @@ The wait ends earlier if the leader of the previous term is known to have left t
   * Followers hear nothing from the previous leader. They ask the new one. Its answer holds for each member with the
     same election timeout: the leader may only have waited for its own, which can be shorter.
 
-The first leader of a cluster has replaced nobody. In any later term, a member that starts waits, too, unless its leader
+The first leader of a cluster has no predecessor. In any later term, a member that starts waits, too, unless its leader
 ends the wait: neither its files nor Raft's messages say how long ago the election was.
 
 Upstream responds at once.

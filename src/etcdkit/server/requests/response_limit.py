@@ -30,7 +30,7 @@ MEASURED_FROM_SHARE: Final = 0.25
 
 
 class ResponseLimit:
-    """The limit of one member. Whoever knows its memory sets `bytes_max`."""
+    """The limit of one member. The code that knows its memory limit sets `bytes_max`."""
 
     def __init__(self, store: Store, get_stored_bytes: Callable[[], int], value_bytes_max: int) -> None:
         self.bytes_max = UNLIMITED_BYTES
