@@ -19,7 +19,7 @@ V3_TESTS = $(addprefix tests/compat/, api/test_random_operations.py api/test_wat
 	api/test_lock_election_real.py api/test_errors_real.py api/test_limits_real.py \
 	security/test_auth_real.py security/test_auth_matrix_real.py etcdctl/test_real_etcdctl_on_ours.py)
 
-.PHONY: help help-all run build unit test check dev format coverage test-rest test-programs test-lowest test-windows test-all browser scenarios step sim models power sizes neighbours compare program-faults attacks bench sweep v2-compare proxy-compare newer robustness kubernetes gate docs screenshots wheels wheel-test deploy-test setup
+.PHONY: help help-all run build unit test check dev format coverage test-rest test-programs test-lowest test-windows test-all browser scenarios step sim models power sizes neighbours compare program-faults attacks bench sweep v2-compare proxy-compare newer robustness kubernetes kubernetes-storage gate docs screenshots wheels wheel-test deploy-test setup
 
 LIST_TARGETS = awk -F ' *\#\# ' '/^\#\#\# / { print "\n" substr($$0, 5) } /^[a-z0-9-]+:.* \#\# / { sub(":.*", "", $$1); printf "make %-15s %s\n", $$1, $$2 }'
 
@@ -156,6 +156,9 @@ robustness: dev       ## etcd's own robustness suite, built from its source, COU
 
 kubernetes: dev       ## Kubernetes' control plane on three members, from kubeadm's manifests: docs/deploy/kubernetes.md
 	programs="$$(tools/kubernetes.sh)" && .venv/bin/python -m tests.kubernetes --programs="$$programs" $(ARGS)
+
+kubernetes-storage: dev ## the storage tests of Kubernetes' API server, as 3.5 and as 3.7; ARGS=3.7.5 for upstream; needs Go
+	@tools/kubernetes_storage.sh $(ARGS)
 
 ### Publishing
 
