@@ -15,7 +15,20 @@ from tests.power import disk, load, places, refusal, tracer
 from tests.power.hosts import Exited, Site
 from tests.power.operations import OPERATIONS
 
-NAMES = (*load.LOADS, *OPERATIONS, "refusal")
+# These write both the log and other files. With this prefix they run again, with a `--wal-dir` on a second disk. There
+# a sync of the log makes no other change durable, and a move is a copy.
+WAL_DIR = "wal-dir-"
+WITH_WAL_DIR = (
+    "load-single",
+    "first-start",
+    "snapshot",
+    "installation",
+    "repair-from-peer",
+    "repair-by-replacement",
+    "restore",
+    "restore-first-start",
+)
+NAMES = (*load.LOADS, *OPERATIONS, *(WAL_DIR + name for name in WITH_WAL_DIR), "refusal")
 # A torn record of the load looks like a flipped bit in less than one of 7,000 cases.
 REFUSALS_MAX = 1
 FAILURES_MAX = 3
@@ -34,7 +47,8 @@ class Run:
     def _site(self, name, size, flags):
         """A failure ends the block, and is counted. Its logs and images are kept."""
         flags = [*flags, *(["--unsafe-no-fsync"] if self._options.unsafe_no_fsync else [])]
-        site, kept = Site(self._folder / f"{name}-{next(self._numbers)}", size, self._rng, flags), None
+        folder = self._folder / f"{name}-{next(self._numbers)}"
+        site, kept = Site(folder, size, self._rng, flags, has_wal_disk=name.startswith(WAL_DIR)), None
         try:
             yield site
         except AssertionError, Exited:
@@ -46,18 +60,18 @@ class Run:
 
     def run(self, name):
         self.counts = Counter()
-        if name in load.LOADS:
-            self._run_load(name)
-        elif name in OPERATIONS:
-            self._run_operation(name)
+        plain_name = name.removeprefix(WAL_DIR)
+        if plain_name in load.LOADS:
+            self._run_load(name, *load.LOADS[plain_name])
+        elif plain_name in OPERATIONS:
+            self._run_operation(name, OPERATIONS[plain_name])
         else:
             with self._site(name, 1, ()) as site:
                 self._step = "a torn record that looks like a flipped bit"
                 refusal.check_refusal(site)
                 self.counts.update(["cuts", "intended refusals"])
 
-    def _run_load(self, name):
-        size, victim_count = load.LOADS[name]
+    def _run_load(self, name, size, victim_count):
         while self.counts["cuts"] < self._options.cuts and not self.counts["failures"]:
             with self._site(name, size, load.FLAGS) as site:
                 self._step = "the first start"
@@ -69,8 +83,8 @@ class Run:
                         assert self.counts["refusals"] <= REFUSALS_MAX, "chance does not explain so many refusals"
                         break
 
-    def _run_operation(self, name):
-        kind, cuts = OPERATIONS[name], []
+    def _run_operation(self, name, kind):
+        cuts = []
         with self._site(name, kind.size, kind.flags) as site:
             self._step = "the run without a cut"
             operation = kind(site)
@@ -107,7 +121,7 @@ def describe(counts):
 def parse_arguments():
     parser = argparse.ArgumentParser(prog="python -m tests.power", description=__doc__)
     parser.add_argument("patterns", nargs="*", default=["*"], help=f"with * as a wildcard: {', '.join(NAMES)}")
-    parser.add_argument("--cuts", type=int, default=334, help="for each of the three loads; default: %(default)s")
+    parser.add_argument("--cuts", type=int, default=334, help="for each load; default: %(default)s")
     parser.add_argument("--sample", type=int, help="only so many random cuts for each operation, and one at its end")
     parser.add_argument("--seed", type=int, default=random.randrange(1 << 32), help="for the random choices")
     parser.add_argument("--unsafe-no-fsync", action="store_true", help="the control: with this flag, the run must fail")

@@ -72,6 +72,7 @@ class Disk:
         """`path` is the mount point, below the folder of `enter_namespaces`."""
         self.path = path
         self._image = path.with_suffix(".img")
+        self._is_mounted = False
 
     def create(self):
         self.path.mkdir()
@@ -80,10 +81,14 @@ class Disk:
 
     def mount(self):
         run("mount", "-t", "ext4", "-o", MOUNT_OPTIONS, self._image, self.path)
+        self._is_mounted = True
 
     def unmount(self):
-        # The children of a killed member may still have files open.
-        wait_until(lambda: run("umount", self.path) is None, ignoring=AssertionError, pause_seconds=0.01)
+        """After Ctrl-C, it may not be mounted."""
+        was_mounted, self._is_mounted = self._is_mounted, False
+        if was_mounted:
+            # The children of a killed member may still have files open.
+            wait_until(lambda: run("umount", self.path) is None, ignoring=AssertionError, pause_seconds=0.01)
 
     def remount(self):
         """This writes everything to the disk, unless its power is cut."""

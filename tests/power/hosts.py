@@ -1,4 +1,4 @@
-"""Hosts that can lose power, each with one member and one disk, and the writes that they have acknowledged.
+"""Hosts that can lose power, each with one member and its disks, and the writes that they have acknowledged.
 
 A cut kills the processes first, and then shuts the disks down. In the other order, a member could act on the errors of
 its disk, which a host without power cannot do.
@@ -43,11 +43,18 @@ class ProcessGroup(ForkedEtcd):
 
 
 class Host:
-    def __init__(self, site, name, ports):
+    def __init__(self, site, name, ports, *, has_wal_disk):
         self.name = name
-        self.disk = Disk(site.folder / name)
-        self.disk.create()
-        self.data_dir = self.disk.path / "data"
+        self.disks = [Disk(site.folder / name)]
+        self.data_dir = self.disks[0].path / "data"
+        self.wal_dir = self.data_dir / "member/wal"
+        self._wal_flags = []
+        if has_wal_disk:
+            self.wal_dir = site.folder / f"{name}-wal"
+            self.disks.append(Disk(self.wal_dir))
+            self._wal_flags = [f"--wal-dir={self.wal_dir}"]
+        for disk in self.disks:
+            disk.create()
         self.peer_url = f"http://127.0.0.1:{ports[1]}"
         self.flags = []
         self.has_power = True
@@ -67,7 +74,7 @@ class Host:
             peer_port=self._ports[1],
             initial_cluster=self._site.list_peers(),
             data_dir=self.data_dir,
-            flags=[*FLAGS, *self._site.flags, *self.flags],
+            flags=[*FLAGS, *self._wal_flags, *self._site.flags, *self.flags],
             fork=lambda command, _: self._spawn([OURS, *command[1:]]),
             wait=False,
         )
@@ -79,7 +86,25 @@ class Host:
     def restore(self, source, *flags):
         member = [f"--name={self.name}", f"--initial-advertise-peer-urls={self.peer_url}"]
         cluster = f"--initial-cluster={self._site.list_peers()}"
-        self.run_etcdutl("snapshot", "restore", source, f"--data-dir={self.data_dir}", *member, cluster, *flags)
+        folders = [f"--data-dir={self.data_dir}", *self._wal_flags]
+        self.run_etcdutl("snapshot", "restore", source, *folders, *member, cluster, *flags)
+
+    def remove_data(self):
+        shutil.rmtree(self.data_dir, ignore_errors=True)
+        for path in self.wal_dir.glob("*"):
+            if path.is_file():
+                path.unlink()
+
+    def save_disks(self):
+        return [disk.save("prepared") for disk in self.disks]
+
+    def load_disks(self, images):
+        for disk, image in zip(self.disks, images, strict=True):
+            disk.load(image)
+
+    def remount(self):
+        for disk in self.disks:
+            disk.remount()
 
     def _spawn(self, command):
         with self._site.lock:
@@ -139,7 +164,7 @@ class Write(NamedTuple):
 
 
 class Site:
-    def __init__(self, folder, size, rng, flags=()):
+    def __init__(self, folder, size, rng, flags, *, has_wal_disk):
         folder.mkdir()
         self.folder = folder
         self.rng = rng
@@ -147,7 +172,9 @@ class Site:
         self.lock = threading.Lock()  # A cut runs in the tracer's thread, and must not miss a process that starts.
         self.acknowledged = {}  # the Write of each key
         self.stopped = set()  # the names of the members that may be down
-        self.hosts = [Host(self, f"m{number}", (free_port(), free_port())) for number in range(size)]
+        self.hosts = [
+            Host(self, f"m{number}", (free_port(), free_port()), has_wal_disk=has_wal_disk) for number in range(size)
+        ]
 
     def list_peers(self):
         return ",".join(f"{host.name}={host.peer_url}" for host in self.hosts)
@@ -172,13 +199,14 @@ class Site:
                 if host.process:
                     host.process.send_signal(signal.SIGKILL)
             for host in hosts:
-                host.disk.cut(flushed, self.rng)
+                for disk in host.disks:
+                    disk.cut(flushed, self.rng)
 
     def restore_power(self):
         for host in self.hosts:
             if not host.has_power:
                 self.kill([host])
-                host.disk.remount()
+                host.remount()
                 host.has_power = True
 
     def put(self, host, count=1, value_bytes=100):
@@ -207,7 +235,8 @@ class Site:
         """End all. `keep_in` gets the logs and the images."""
         self.kill()
         for host in self.hosts:
-            host.disk.unmount()
+            for disk in host.disks:
+                disk.unmount()
         if keep_in:
             run("cp", "-a", self.folder, keep_in)
         shutil.rmtree(self.folder)

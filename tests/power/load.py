@@ -52,7 +52,7 @@ def cut_under_load(site, victim_count, number):
             site.cut(victims, flushed)
             is_cut.set()
 
-    with tracing(victims[0].disk, on_place), ThreadPoolExecutor(WRITERS + 1) as pool:
+    with tracing(victims[0].disks, on_place), ThreadPoolExecutor(WRITERS + 1) as pool:
         pause = 0.1 if is_defragmented else 0
         tasks = [
             pool.submit(_write, site, host, b"%06d/%d/" % (number, writer), rng.random(), is_cut, pause)

@@ -6,6 +6,7 @@ import shutil
 from collections import Counter
 
 from etcdkit.pb import rpc_pb2 as pb
+from etcdkit.server.datadir.record import RecordFile
 from tests.power.disk import run
 from tests.power.hosts import SELF_REPAIR, TORN_RECORD, Exited
 from tests.released import stored_data
@@ -22,7 +23,7 @@ SHORT_LOG = ("--snapshot-count=10", "--experimental-snapshot-catchup-entries=5")
 
 
 class Operation:
-    """For each cut: `reset`, then `run` until the cut, then `check`. The places are those on the first host's disk."""
+    """For each cut: `reset`, then `run` until the cut, then `check`. The places are those on the first host's disks."""
 
     size = 1
     flags = ()
@@ -34,7 +35,7 @@ class Operation:
         self.counts = Counter()
         self.prepare()
         site.kill()
-        self._images = [host.disk.save("prepared") for host in site.hosts]
+        self._images = [host.save_disks() for host in site.hosts]
         self._acknowledged = dict(site.acknowledged)
 
     def prepare(self):
@@ -42,8 +43,8 @@ class Operation:
 
     def reset(self):
         self.site.kill()
-        for host, image in zip(self.site.hosts, self._images, strict=True):
-            host.disk.load(image)
+        for host, images in zip(self.site.hosts, self._images, strict=True):
+            host.load_disks(images)
         self.site.acknowledged = dict(self._acknowledged)
 
     def run(self):
@@ -114,6 +115,23 @@ class Conversion(Upgrade):
         rewrite_as_old(store, lmdb_version=1)
 
 
+class RecordMerge(Upgrade):
+    """The same, with the record of a repair in two files."""
+
+    release = "etcdkit-1.1.0"
+
+    def prepare(self):
+        super().prepare()
+        records = Archives(self.site.folder.parent).unpack(f"{self.release}-repairs")
+        shutil.copytree(records / "repaired", self.host.data_dir / "member", dirs_exist_ok=True)
+
+    def check(self, *, is_finished):
+        super().check(is_finished=is_finished)
+        member = self.host.data_dir / "member"
+        assert RecordFile(member).load().repairs_total == 1, "the record has lost its repair"
+        assert not (member / "self-repair-details.json").exists()
+
+
 class LatestUpgrade(Upgrade):
     release = f"etcdkit-{PREVIOUS}"
 
@@ -141,7 +159,7 @@ class NewSegment(FirstStart):
         self.site.start()
 
     def run(self):
-        while len(list(self.host.data_dir.glob("member/wal/*.wal"))) < 2:
+        while len(list(self.host.wal_dir.glob("*.wal"))) < 2:
             self.site.put(self.host, value_bytes=1_400_000)
         self.site.put(self.host)
 
@@ -220,7 +238,7 @@ class TornRecord(FirstStart):
         self.site.start()
         self.site.put(self.host, 3)
         self.site.kill()
-        [segment] = self.host.data_dir.glob("member/wal/*.wal")
+        [segment] = self.host.wal_dir.glob("*.wal")
         with segment.open("r+b") as file:
             file.seek(8192)
             file.write(b"the second page of a write, whose first page is lost")
@@ -275,7 +293,7 @@ class Joining(InCluster):
         request = pb.MemberAddRequest(peerURLs=[self.host.peer_url.encode()])
         peer.call("Cluster/MemberAdd", request, pb.MemberAddResponse, PATIENCE_SECONDS)
         site.check_writes(site.hosts[1:])  # Both have applied that.
-        self.host.disk.load(self._images[0])
+        self.host.load_disks(self._images[0])
         self.host.flags = ["--initial-cluster-state=existing"]
 
 
@@ -307,7 +325,7 @@ class Repair(InCluster):
         os.truncate(member / "snap/db", 10_000)
         (member / "snap/db.imported").write_text("old")  # With this sign of an import, it does not rely on its log.
         (member / "allow-repairs").touch()
-        self.host.disk.remount()
+        self.host.remount()
 
     def run(self):
         self.site.start(self.victims)
@@ -325,17 +343,23 @@ class Replacement(InCluster):
         self.host.stop()
         self.site.kill(self.victims)
         member = self.host.data_dir / "member"
-        [segment] = member.glob("wal/*.wal")
+        [segment] = self.host.wal_dir.glob("*.wal")
         value = [*self.site.acknowledged.values()][-2].value
-        change_in_place(segment, value, value[::-1])
+        self._corrupt_value = value[::-1]
+        change_in_place(segment, value, self._corrupt_value)
         for earlier in member.glob("lost-*"):
             shutil.rmtree(earlier)
         (member / "allow-repairs").touch()
-        self.host.disk.remount()
+        self.host.remount()
 
     def run(self):
         super().run()
         assert list(self.host.data_dir.glob("member/lost-*"))
+
+    def check(self, *, is_finished):
+        super().check(is_finished=is_finished)
+        kept = self.host.data_dir.glob("member/lost-*/wal/*.wal")
+        assert any(self._corrupt_value in segment.read_bytes() for segment in kept), "the old log is not kept"
 
 
 class Restore(Operation):
@@ -347,7 +371,7 @@ class Restore(Operation):
         self._backup = self.site.folder / "backup.db"
         assert ctl(self.host.member.endpoint, "snapshot", "save", str(self._backup)).returncode == 0
         self.site.kill()
-        shutil.rmtree(self.host.data_dir)
+        self.host.remove_data()
 
     def run(self):
         self.host.restore(self._backup)
@@ -355,7 +379,7 @@ class Restore(Operation):
     def check(self, *, is_finished):
         if not is_finished and not self._serves_any_key():
             self.site.kill()
-            shutil.rmtree(self.host.data_dir, ignore_errors=True)
+            self.host.remove_data()
             self.host.restore(self._backup)
             self.counts["repeated restores"] += 1
         self.site.kill()
@@ -394,6 +418,7 @@ OPERATIONS = {
     "first-start-added": Joining,
     "upgrade-0.3.0": Upgrade,
     "upgrade-lmdb-1": Conversion,
+    "upgrade-repair-record": RecordMerge,
     "upgrade-previous": LatestUpgrade,
     "upgrade-upstream": Import,
     "new-segment": NewSegment,

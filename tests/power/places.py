@@ -1,12 +1,17 @@
 """Traces an operation once to find its places, and then runs it again for each cut."""
 
 import posixpath
+import threading
 from collections import Counter
 from typing import NamedTuple
 
 from tests.power.disk import Flushed
 from tests.power.hosts import Exited
 from tests.power.tracer import Place, tracing
+
+ATTEMPTS_MAX = 3
+# A commit that a timer begins may come just after the operation has ended.
+LATE_SECONDS = 1.0
 
 
 class Cut(NamedTuple):
@@ -41,7 +46,7 @@ def trace(operation):
     """Run the operation without a cut. Return its places, and the renames that it has not made durable."""
     places = []
     operation.reset()
-    with tracing(operation.host.disk, lambda when, place: when == "after" and places.append(place)):
+    with tracing(operation.host.disks, lambda when, place: when == "after" and places.append(place)):
         operation.run()
         count = len(places)
         operation.host.stop()  # A thread may be between a rename and its sync.
@@ -54,19 +59,33 @@ def trace(operation):
 def cut_at(operation, cut):
     """Run the operation until the cut, and check the recovery. Return what it has counted.
 
-    Timers decide some commits, so a run may not reach a place. It is then cut at its end.
+    Timers decide some commits, so a run may not reach a place. It is then cut at its end, and repeated.
     """
-    site, victims = operation.site, operation.victims
+    operation.counts = Counter(cuts=1)
+    for _ in range(ATTEMPTS_MAX):
+        if _try_cut(operation, cut) or cut.place is None:
+            break
+        operation.counts["further cuts at the end"] += 1
+    else:
+        operation.counts["missed places"] += 1
+    return operation.counts
+
+
+def _try_cut(operation, cut):
+    """Return whether the run has reached the place."""
+    site, victims, is_cut = operation.site, operation.victims, threading.Event()
 
     def on_place(when, place):
         if (when, place) == (cut.when, cut.place) and operation.host.has_power:
             site.cut(victims, cut.flushed)
+            is_cut.set()
 
     operation.reset()
-    with tracing(operation.host.disk, on_place):
+    with tracing(operation.host.disks, on_place):
         try:
             operation.run()
             is_finished = True
+            is_cut.wait(LATE_SECONDS if cut.place else 0)
         except Exited, OSError:
             if operation.host.has_power:
                 raise
@@ -75,9 +94,8 @@ def cut_at(operation, cut):
     if is_missed:
         site.cut(victims, cut.flushed)
     site.restore_power()
-    operation.counts = Counter({"cuts": 1, "missed places": is_missed and cut.place is not None})
     operation.check(is_finished=is_finished)
-    return operation.counts
+    return not is_missed
 
 
 def _find_unsynced_renames(places):

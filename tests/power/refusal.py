@@ -51,8 +51,8 @@ def _tear_record(site, host):
         if when == "after" and place.path.endswith(".wal") and VALUE in _read_start(segment):
             site.cut([host], Flushed.NOTHING)
 
-    [segment] = host.data_dir.glob("member/wal/*.wal")
-    with tracing(host.disk, on_place), suppress(Exited):
+    [segment] = host.wal_dir.glob("*.wal")
+    with tracing(host.disks, on_place), suppress(Exited):
         host.call("KV/Put", pb.PutRequest(key=b"torn", value=VALUE), pb.PutResponse, PATIENCE_SECONDS)
         raise AssertionError("the put was acknowledged without a sync")
     site.restore_power()

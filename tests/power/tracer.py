@@ -22,7 +22,7 @@ VARYING = re.compile(r"[0-9a-f]{16,}|\d{8}T\d{6}Z|(?<=/tmp)\d+|(?<=/)[01](?=\.tm
 
 class Place(NamedTuple):
     call: str
-    path: str  # relative to the disk
+    path: str  # relative to the first disk
     new_path: str  # of a rename
     number: int  # 1 for the first such call
 
@@ -38,12 +38,12 @@ def preload(folder):
 
 
 @contextmanager
-def tracing(disk, on_place):
-    """Call `on_place(when, place)` in a thread, "before" and "after" each call on this disk. The call waits."""
+def tracing(disks, on_place):
+    """Call `on_place(when, place)` in a thread, "before" and "after" each call on these disks. The call waits."""
     with socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET) as listener, ThreadPoolExecutor(1) as pool:
         listener.bind(f"\0{ADDRESS}")
         listener.listen()
-        serving = pool.submit(_serve, listener, disk, on_place)
+        serving = pool.submit(_serve, listener, disks, on_place)
         try:
             yield
         finally:
@@ -51,15 +51,16 @@ def tracing(disk, on_place):
             serving.result()
 
 
-def _serve(listener, disk, on_place):
+def _serve(listener, disks, on_place):
     counts = Counter()
     with listener.dup() as own:
         try:
             while connection := _accept(own):
                 with connection:
                     when, *call = connection.recv(REPORT_BYTES_MAX).decode().split("\t")
-                    if call and Path(call[1]).is_relative_to(disk.path):  # a killed process may have sent nothing
-                        name = (call[0], *(_shorten(path, disk) for path in call[1:]))
+                    # A killed process may have sent nothing.
+                    if call and any(Path(call[1]).is_relative_to(disk.path) for disk in disks):
+                        name = (call[0], *(_shorten(path, disks[0]) for path in call[1:]))
                         counts[name] += when == "before"
                         on_place(when, Place(*name, counts[name]))
         finally:
