@@ -30,6 +30,12 @@ def test_members_recover_with_all_acknowledged_writes(tmp_path):
     assert code == 0 and re.search(r"^9 cuts, . refusals, 0 failures", output, re.MULTILINE), output
 
 
+def test_a_log_that_is_set_aside_on_another_disk_survives(tmp_path):
+    code, output = cut_power(tmp_path, "wal-dir-repair-by-replacement", "--sample=0")
+
+    assert code == 0 and "1 cuts, 0 refusals, 0 failures" in output, output
+
+
 def test_without_syncs_acknowledged_writes_are_lost(tmp_path):
     code, output = cut_power(tmp_path, "first-start", "--sample=0", "--unsafe-no-fsync")
 

@@ -11,8 +11,9 @@ from contextlib import closing, suppress
 from pathlib import Path
 from typing import Final
 
-from etcdkit.base.disk.files import sync_directory, write_atomically
+from etcdkit.base.disk.files import sync_directory, sync_name, write_atomically
 from etcdkit.base.disk.presence import exists, is_directory, list_matching
+from etcdkit.base.host import system
 from etcdkit.embed.self_repair.rules import record_snapshot
 from etcdkit.pb.raft_values import Snapshot
 from etcdkit.server.datadir.facts import Facts
@@ -100,6 +101,14 @@ def _delete_kept_file(link: Path) -> None:
 
 def _move(path: Path, target: Path) -> None:
     make_directory(str(target.parent))
-    shutil.move(path, target)
+    shutil.move(path, target, copy_function=_copy_durably)
     sync_directory(target.parent)
     sync_directory(path.parent)
+
+
+def _copy_durably(path: str, target: str) -> None:
+    """A move to another volume, as from a --wal-dir, deletes the original after this."""
+    shutil.copy2(path, target)
+    with open(target, "rb") as file:
+        system.fsync(file.fileno())
+    sync_name(target)
