@@ -118,8 +118,3 @@ LEADER_MESSAGES: Final = (MSG_APP, MSG_HEARTBEAT, MSG_SNAP)
 
 # The context of a vote request after a leader transfer: the voters ignore the old leader's lease.
 CAMPAIGN_TRANSFER_CONTEXT: Final = b"CampaignTransfer"
-
-
-def is_local_thread(member_id: int) -> bool:
-    """Return whether an id of 64 bits is one of LOCAL_THREADS. Ids are long integers, so each comparison is slow."""
-    return member_id >= LOCAL_APPLY_THREAD

@@ -28,6 +28,7 @@ from etcdkit.raft.config import RaftConfig
 from etcdkit.raft.constants import (
     LEADER,
     LOCAL_MESSAGES,
+    LOCAL_THREADS,
     MSG_FORGET_LEADER,
     MSG_HUP,
     MSG_PROP,
@@ -36,7 +37,6 @@ from etcdkit.raft.constants import (
     MSG_TRANSFER_LEADER,
     MSG_UNREACHABLE,
     RESPONSE_MESSAGES,
-    is_local_thread,
 )
 from etcdkit.raft.errors import StepLocalMessage, StepPeerNotFound
 from etcdkit.raft.proposals import propose_as_leader
@@ -129,10 +129,10 @@ class RawNode:
         kind, sender = message.type, message.from_
         # Ids are long integers, which are slow to compare, so the type comes first.
         if kind in LOCAL_MESSAGES:
-            if not is_local_thread(sender):
+            if sender not in LOCAL_THREADS:
                 raise StepLocalMessage
         elif kind in RESPONSE_MESSAGES and sender not in self._raft.tracker.progress:
-            if sender != self._raft.id and not is_local_thread(sender):
+            if sender != self._raft.id and sender not in LOCAL_THREADS:
                 raise StepPeerNotFound
         step(self._raft, message)
 

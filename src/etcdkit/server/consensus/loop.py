@@ -35,7 +35,7 @@ from etcdkit.base.log import silent_logger
 from etcdkit.base.loop.allowance import APPLY_SHARE_SECONDS, SHARE_SECONDS, TurnAllowance, get_allowance
 from etcdkit.base.loop.isolation import report_failure
 from etcdkit.pb.raft_values import ENTRY_NORMAL, Entry, Message
-from etcdkit.raft.constants import MSG_APP, MSG_APP_RESP, MSG_HEARTBEAT_RESP, MSG_PROP, MSG_SNAP, is_local_thread
+from etcdkit.raft.constants import LOCAL_THREADS, MSG_APP, MSG_APP_RESP, MSG_HEARTBEAT_RESP, MSG_PROP, MSG_SNAP
 from etcdkit.raft.errors import ProposalDropped, RaftError
 from etcdkit.server.consensus.disk_thread import DiskJobs
 from etcdkit.server.consensus.effects import Apply, Effects, Write
@@ -192,7 +192,7 @@ class RaftLoop:
 
     def receive(self, message: Message) -> None:
         """Handle a message of a peer. Ignore it if it claims to come from raft's local storage threads."""
-        if self._takes_steps and not is_local_thread(message.from_):
+        if self._takes_steps and message.from_ not in LOCAL_THREADS:
             try:
                 self._step(message)
             except (Exception, KeyboardInterrupt, SystemExit) as error:

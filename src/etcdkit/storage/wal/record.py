@@ -115,8 +115,8 @@ def _encode_crc(crc: int) -> bytes:
     """Return its varint. Most have five bytes, which `encode_varint` would join from three parts."""
     if crc < 1 << 28:
         return encode_varint(crc)
-    low = (crc & 0x7F) | (crc & 0x3F80) * 2 | (crc & 0x1F_C000) * 4 | (crc & 0xFE0_0000) * 8
-    return ((crc >> 28) * (1 << 32) | low | 0x8080_8080).to_bytes(5, "little")
+    low = (crc & 0x7F) | (crc << 1 & 0x7F00) | (crc << 2 & 0x7F_0000) | (crc << 3 & 0x7F00_0000)
+    return (crc >> 28 << 32 | low | 0x8080_8080).to_bytes(5, "little")
 
 
 def decode_entry(data: bytes) -> Entry:

@@ -14,7 +14,7 @@ from typing import Final, NamedTuple
 from etcdkit.base.ids import format_id
 from etcdkit.base.log import log_warn
 from etcdkit.pb.raft_values import Message
-from etcdkit.raft.constants import LOCAL_MESSAGES, MESSAGE_NAMES, MSG_APP, MSG_PROP, MSG_SNAP, is_local_thread
+from etcdkit.raft.constants import LOCAL_MESSAGES, LOCAL_THREADS, MESSAGE_NAMES, MSG_APP, MSG_PROP, MSG_SNAP
 from etcdkit.transport.peer.world import World
 
 
@@ -84,7 +84,7 @@ def name_of(message: Message) -> str:
 
 def is_well_formed(message: Message) -> bool:
     """Return whether the message is safe for raft."""
-    if message.type in LOCAL_MESSAGES or is_local_thread(message.from_):
+    if message.type in LOCAL_MESSAGES or message.from_ in LOCAL_THREADS:
         return False
     if message.type == MSG_APP and message.entries:
         return _are_consecutive(message)

@@ -131,7 +131,7 @@ class StreamWriter:
 
     def _write(self, transport: asyncio.Transport, frames: list[bytes], size: int) -> None:
         """Write the frames as one chunk of the answer."""
-        chunk = b"%b\r\n%b\r\n" % (b"%x" % size, b"".join(frames))  # compiled, a format with only %b is fast
+        chunk = b"%x\r\n%b\r\n" % (size, b"".join(frames))
         self._written_bytes += len(chunk)
         self._traffic.sent_bytes += size
         transport.write(chunk)
