@@ -167,7 +167,7 @@ class Etcd:
         server.tasks.start(self._follow_replay(server))
         server.tasks.start(log_expiries(tls.find_expiries, log))
         server.tasks.start(tls.keep_connections())
-        server.tasks.start(measure_index(server))
+        measure_index(server)
         start.watch_other_clusters(server)
         await self._listeners.listen_to_peers()
         log_serving(log, config, local_member_id=format_id(server.member_id))

@@ -4,7 +4,6 @@ The index holds committed writes, so it cannot wait for the memory budget. The r
 and the largest response is that much smaller.
 """
 
-import asyncio
 import logging
 import sys
 from typing import Final
@@ -54,16 +53,19 @@ class Headroom:
             log_info(self._log, ENOUGH, **figures)
 
 
-async def measure_index(server: Server) -> None:
-    """Run until cancelled."""
+def measure_index(server: Server) -> None:
+    """Measure now, and then regularly until the server stops."""
     reserve = server.budget.reserve
     headroom = Headroom(server.log, reserve.plan)
     server.metrics.memory_limit_bytes = reserve.plan.limit_bytes or 0
     memory_bytes = min(reserve.plan.limit_bytes or UNLIMITED_BYTES, find_machine_bytes() or UNLIMITED_BYTES)
     v2store = server.state.v2store
-    while True:
+
+    def measure() -> None:
         server.metrics.key_index_bytes = reserve.index_bytes = estimate_bytes(server.store.index)
         headroom.update(reserve.index_bytes)
         data_bytes = reserve.index_bytes + v2store.size_bytes + v2store.history.size_bytes
         server.reads.limit.bytes_max = reserve.plan.find_response_bytes_max(memory_bytes, data_bytes)
-        await asyncio.sleep(PAUSE_SECONDS)
+
+    measure()
+    server.periodic.every(PAUSE_SECONDS, measure, "size of the key index")

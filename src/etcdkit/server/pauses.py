@@ -56,7 +56,8 @@ class Pauses:
         self._throttle = Throttle(LOGGED_SECONDS)
         self._logged_seconds: dict[str, float] = {}  # by work: the pause in its last line
         self.total_seconds = 0.0  # of all pauses
-        self.next_tick_at = 0.0  # loop time at which a periodic task wakes the member; the watchdog checks then, too
+        self.next_tick_at = 0.0  # loop time at which a periodic task wakes the member
+        self.on_next_tick: Callable[[], None] | None = None  # called once then, so that the watchdog needs no timer
 
     def note(self, work: str, seconds: float, where: str = "") -> None:
         """Tell how long `work` took; only what took too long is kept. `where` names its code, for the log."""

@@ -60,7 +60,11 @@ class PeriodicTasks:
             return
         tick, now = self._ticks[slot], self._loop.time()
         self._timers[slot] = self._loop.call_later(tick.seconds, self._run_tick, slot)
-        self._pauses.next_tick_at = now + tick.seconds
+        pauses = self._pauses
+        pauses.next_tick_at = now + tick.seconds
+        on_tick, pauses.on_next_tick = pauses.on_next_tick, None
+        if on_tick is not None:
+            on_tick()
         for task in tick.tasks:
             # The nearest tick counts, because timers are not exact.
             if task.due_at - now <= tick.seconds / 2 and not self._is_stopped:

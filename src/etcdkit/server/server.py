@@ -141,7 +141,7 @@ class Server:
             backend,
             waiting=waiting,
             lease_clock=self._lease_clock,
-            on_granted=self._count_lease,
+            on_granted=self._on_granted,
         )
         self.store, self.membership, self.auth = self.state.store, self.state.membership, self.state.applier.auth
         self._build_consensus()
@@ -197,7 +197,7 @@ class Server:
         )
         self.raft_loop = self._build_raft_loop(environment.loop, self.state.applier)
         self.tasks = TaskOwner(on_failure=self.raft_loop.fail)
-        self._periodic = PeriodicTasks(environment.loop, self.raft_loop.fail, self.pauses)
+        self.periodic = PeriodicTasks(environment.loop, self.raft_loop.fail, self.pauses)
         self.heartbeat_delay = HeartbeatDelay(
             raft=self.raft,
             member_id=self.member_id,
@@ -406,10 +406,10 @@ class Server:
         self._core_wait.sample()
         self._responses.connect(listener)
         self.raft_loop.start(self.service, self.reads, self, self.peers.network, self.snapshots)
-        self._periodic.every(self.settings.tick_seconds, self._tick, "heartbeat")
-        self._periodic.every(SLOW_TASKS_SECONDS, self._run_slow_tasks, "timeouts and leases")
-        self._periodic.every(SYNC_SECONDS, self._propose_v2_sync, "expired v2 keys")
-        self._periodic.every(PURGE_SECONDS, self.snapshots.purge, "removal of old files")
+        self.periodic.every(self.settings.tick_seconds, self._tick, "heartbeat")
+        self.periodic.every(SLOW_TASKS_SECONDS, self._run_slow_tasks, "timeouts and leases")
+        self.periodic.every(SYNC_SECONDS, self._propose_v2_sync, "expired v2 keys")
+        self.periodic.every(PURGE_SECONDS, self.snapshots.purge, "removal of old files")
         self.snapshots.purge()
         self.upkeep.start()
         self.peers.start(self.recovered.remotes)
@@ -464,7 +464,7 @@ class Server:
     async def stop(self) -> None:
         """End all tasks, and wait until the last writes are on disk. Then only `close` may follow."""
         await self.tasks.close()
-        self._periodic.stop()
+        self.periodic.stop()
         self.upkeep.stop()
         await self._wait_quiet()
         self.raft_loop.stop()
@@ -556,6 +556,10 @@ class Server:
         if self.raft.leader_id:
             self._token_age.maybe_read()  # the first login may follow at once
 
+    def _on_granted(self, ttl: int) -> None:
+        self.leases.needs_timer = True
+        self._count_lease(ttl)
+
     @isolated("the metric of leases")
     def _count_lease(self, ttl: int) -> None:
         self.metrics.lease_ttl_total.observe(ttl)
@@ -585,20 +589,22 @@ class Server:
             self.v2_keys.propose_sync()
 
     def _run_slow_tasks(self) -> None:
+        """An idle member runs this, too. So call only the parts that can have work."""
         now = self.environment.loop.time()
         self.service.expire(now)
         self.reads.expire(now)
-        self.watches.tick(now, self.quota.is_mostly_used())
+        self.watches.tick(now, self.watches.holds_history and self.quota.is_mostly_used())
         self._listener.tick(now)
-        self._end_leaderless(now)
-        if self.raft.leader_id:
+        if self._leaderless_since is not None:
+            self._end_leaderless(now - self._leaderless_since)
+        if self.auth.is_enabled and self.raft.leader_id:
             self._token_age.maybe_read()
         self.upkeep.tick(now)
         self._lease_clock.is_paused = self.leases.are_renewals_stalled
-        self.leases.end_expired()
+        if self.leases.needs_timer:
+            self.leases.end_expired()
 
-    def _end_leaderless(self, now: float) -> None:
-        since = self._leaderless_since
-        if since is not None and now - since > LEADERLESS_ELECTIONS_MAX * self.settings.election_timeout_seconds:
+    def _end_leaderless(self, seconds: float) -> None:
+        if seconds > LEADERLESS_ELECTIONS_MAX * self.settings.election_timeout_seconds:
             self._leaderless_since = None
             self._listener.on_leaderless()

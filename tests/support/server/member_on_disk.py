@@ -95,7 +95,7 @@ class MemberOnDisk(Server):
         return self.snapshots._log_compactor._storage
 
     async def start_without_timers(self, listener: ApiListener | None = None) -> None:
-        self._periodic.stop()
+        self.periodic.stop()
         await self.start(listener or ApiListener(recheck=lambda call_id: None))
         await until(lambda: self.environment.snapshot_disk.is_idle)  # the first removal of old files is over
 

@@ -66,6 +66,17 @@ def test_multiples_of_an_interval_share_its_timer() -> None:
     assert [at for at, _ in loop.timers] == [pauses.next_tick_at]
 
 
+def test_the_next_tick_calls_the_watchdog_once() -> None:
+    loop, runs = ManualLoop(), []
+    pauses = Pauses({}, logging.getLogger(), loop.time)
+    PeriodicTasks(loop, runs.append, pauses).every(0.25, lambda: None, "a test")
+    pauses.on_next_tick = lambda: runs.append(pauses.next_tick_at)
+    loop.wake(late=0.0)
+    loop.wake(late=0.0)
+
+    assert runs == [0.5]
+
+
 def test_late_ticks_do_not_stretch_a_longer_interval() -> None:
     loop, runs = ManualLoop(), []
     tasks = PeriodicTasks(loop, runs.append, PAUSES)

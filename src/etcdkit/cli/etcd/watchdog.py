@@ -23,8 +23,10 @@ from etcdkit.server.pauses import PAUSE_SECONDS, WAITING_SECONDS_MIN, Pauses
 
 # A pause can begin right after a check, so it is measured too short by this time at most.
 CHECK_SECONDS: Final = 0.01
-# Those checks would wake a member that mostly sleeps. It is checked with its tick, which wakes it anyway.
+# Those checks would wake a member that mostly sleeps. Its tick, which wakes it anyway, makes the check.
 IDLE_CHECK_SECONDS: Final = 0.1
+# Without this, a tick of that interval may seem to be a little further away.
+ROUNDING_SECONDS: Final = 1e-6
 IDLE_CPU_SHARE: Final = 0.3
 # A delay is the member's own work if its thread ran for this share of it.
 WORK_CPU_SHARE: Final = 0.75
@@ -98,8 +100,12 @@ def watch_loop(pauses: Pauses) -> Iterator[None]:
 
     def check() -> None:
         nonlocal timer
-        seconds = watchdog.check(pauses.next_tick_at - loop.time())
-        timer = loop.call_later(seconds, check)
+        seconds_to_tick = pauses.next_tick_at - loop.time() - ROUNDING_SECONDS
+        seconds = watchdog.check(seconds_to_tick)
+        if seconds == seconds_to_tick:
+            pauses.on_next_tick = check
+        else:
+            timer = loop.call_later(seconds, check)
         # Before the delay counts as a pause, so that the slow code still runs.
         _set_alarm(seconds + PAUSE_SECONDS / 2)
 
@@ -111,6 +117,7 @@ def watch_loop(pauses: Pauses) -> Iterator[None]:
         yield
     finally:
         timer.cancel()
+        pauses.on_next_tick = None
         _set_alarm(0)
 
 

@@ -66,8 +66,7 @@ class Checkpoints:
             return
         if self._resets:
             due = [(lease_id, 0) for lease_id in islice(self._resets, CHECKPOINTS_PER_BATCH_MAX)]
-        else:
-            due = self._lessor.due_checkpoints(self._clock())
+        elif due := self._lessor.due_checkpoints(self._clock()):
             self._unapplied.update(lease_id for lease_id, _ in due)
         if due:
             checkpoints = [LeaseCheckpoint(ID=lease_id, remaining_TTL=seconds) for lease_id, seconds in due]

@@ -72,6 +72,7 @@ class Leases:
         self._pacer = RevokePacer(lessor)
         self.expired_total = 0
         self.waits_for_term = False  # this member leads, and has not applied an entry of its term yet
+        self.needs_timer = False  # a lease may have a deadline here; set it after each grant
 
     @property
     def are_renewals_stalled(self) -> bool:
@@ -93,11 +94,15 @@ class Leases:
         self.waits_for_term = False
         self._lessor.promote(self.clock(), self._election_timeout_seconds)
         self._checkpoints.on_promotion()
+        self.needs_timer = True
 
     def end_expired(self) -> None:
-        """Propose the revocation of expired leases, and checkpoints. Call it a few times a second."""
-        self._propose_revokes(self.clock())
+        """Propose the revocation of expired leases, and checkpoints. Call it often while `needs_timer`."""
+        now = self.clock()
+        self._propose_revokes(now)
         self._checkpoints.propose_due()
+        # The pacer must not keep the id of a lease that has gone: a client may grant it again.
+        self.needs_timer = self._lessor.is_primary and (len(self._lessor) > 0 or self._pacer.is_due(now))
 
     async def _commit_checkpoints(self, request: rpc_pb2.LeaseCheckpointRequest) -> None:
         if not self._service.is_leader:  # deposed in this turn: the proposal would be bound to the new term

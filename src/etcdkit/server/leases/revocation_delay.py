@@ -75,6 +75,7 @@ class RevocationDelay:
         self._previous_end_at = math.inf
         self._is_asking = False
         self._unanswered_term = 0  # its leader runs a program without that path
+        self.idle_term = -1  # while this is raft's term, `take_due` has nothing to do
 
     def hold(self, results: list[tuple[int, Result]]) -> list[tuple[int, Result]]:
         """Keep the results that must wait, and return the others."""
@@ -93,11 +94,13 @@ class RevocationDelay:
         return ready
 
     def take_due(self, now: float) -> list[tuple[int, Result]]:
-        """Return the results that have waited long enough. Call it a few times a second."""
+        """Return the results that have waited long enough. Call it often, except in `idle_term`."""
         self._note_term(now)
         is_settled = self._old_leaders_end_at <= now
         if not is_settled:
             self._maybe_ask_leader()
+        elif self._leader_id:
+            self.idle_term = self._term
         due = []
         while self._held and (is_settled or self._held[0][0] <= now):
             due.append(self._held.popleft()[1:])

@@ -43,6 +43,7 @@ from etcdkit.state.v2store.requests import RequestV2
 
 # The limit of unapplied entries for LeaseRevoke with the gate PriorityRequest, so that leases expire under overload.
 UNAPPLIED_ENTRIES_PREFERRED_MAX: Final = 10_000
+UNKNOWN_BYTES: Final = -1
 
 
 class Service:
@@ -74,7 +75,8 @@ class Service:
         self._raft_loop = raft_loop
         self._raft = raft
         self._quota = quota
-        self._free_bytes = quota.free_bytes()  # may be proposed before the quota must check each request
+        # So much may be proposed before the quota must check each request. The first proposal after `expire` asks.
+        self._free_bytes = UNKNOWN_BYTES
         # Gets the cost of a write that does not fit, and returns whether it should wait. The space guard sets it.
         self.on_full: Callable[[int], bool] = lambda cost_bytes: False
         self._ids = request_ids
@@ -142,6 +144,8 @@ class Service:
                 raise RequestTooManyRequests
         request_id = self._ids.next_id()
         size = len(body)
+        if self._free_bytes == UNKNOWN_BYTES:
+            self._free_bytes = self._quota.free_bytes()
         if size < self._free_bytes:
             self._free_bytes -= size
         elif not self._quota.has_room_for(kind, request, request_id, self._waiting):
@@ -309,8 +313,8 @@ class Service:
     # -- time
 
     def expire(self, now: float) -> None:
-        """Answer requests that have timed out, and check the store's size. Called a few times a second."""
-        self._free_bytes = self._quota.free_bytes()
+        """Answer requests that have timed out, and forget the store's size. Called a few times a second."""
+        self._free_bytes = UNKNOWN_BYTES
         expired: list[tuple[int, Result]] = []
         while self._deadlines and self._deadlines[0][1] <= now:
             began, deadline, newest = self._deadlines.pop(0)
@@ -328,8 +332,10 @@ class Service:
         self.proposals_failed += len(expired)
         if expired:
             self._responses.deliver(expired)
-        if due := self._revocations.take_due(now):
-            self._responses.deliver(due)
+        if self._revocations.idle_term != self._raft.term:
+            due = self._revocations.take_due(now)
+            if due:
+                self._responses.deliver(due)
         self._admission.tick(now, self._find_oldest_seconds(now))
 
     def _find_oldest_seconds(self, now: float) -> float:

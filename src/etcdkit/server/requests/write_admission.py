@@ -86,7 +86,8 @@ class WriteAdmission:
 
     def tick(self, now: float, oldest_seconds: float) -> None:
         """`oldest_seconds` is the age of the oldest write in flight."""
-        self.retry_held()
+        if self._held or self._granted or self._held_since:
+            self.retry_held()
         if now < self._checked_at + CHECK_SECONDS:
             return
         self._checked_at = now

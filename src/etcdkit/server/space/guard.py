@@ -38,6 +38,8 @@ from etcdkit.storage.backend.bucket_store import ServerBackend
 SOON_SECONDS: Final = 5.0
 ROOM_SHARE_MIN: Final = 0.03
 ROOM_SHARE_MAX: Final = 0.1
+# Below this share of the size at which it begins, the guard need not follow each write.
+FAR_SHARE: Final = 0.5
 # The growth is averaged over this time, because commits make it uneven.
 GROWTH_SECONDS: Final = 1.0
 # Below this share of the quota, the alarm is withdrawn.
@@ -100,6 +102,7 @@ class SpaceGuard:
         self._growth_bytes_per_second = 0.0
         self._may_shrink_at = 0.0
         self._has_warned = False
+        self._far_bytes = 0  # below this size, nothing is urgent; 0 unless the last tick found the store that small
         service.on_full = self._on_full
         self._maybe_turn_on()
 
@@ -122,8 +125,13 @@ class SpaceGuard:
             self._volume.adapt(self._clock())
         return self.percent > 0
 
+    def is_near(self) -> bool:
+        """Return whether the guard may have to act soon."""
+        return self._quota.size_bytes() >= self._far_bytes
+
     def tick(self, now: float) -> None:
-        """Call it a few times a second."""
+        """Call it once a second, and a few times a second if the store grows and `is_near`."""
+        self._far_bytes = 0
         is_on = self._maybe_turn_on()
         size, limit = self._quota.size_bytes(), self._quota.limit_bytes
         if limit is None:
@@ -136,7 +144,9 @@ class SpaceGuard:
         if self.is_short:
             if now - self.reclaimer.progressed_at > STEP_TIMEOUT_SECONDS:
                 self._check_volume()
-        elif size < self._get_short_bytes():
+        elif size < (short_bytes := self._get_short_bytes()):
+            if size < FAR_SHARE * short_bytes:
+                self._far_bytes = int(FAR_SHARE * short_bytes)
             if size < (min(CALM_SHARE, self.percent / 100) - FREED_SHARE_MIN) * limit:
                 self._futile, self._has_warned = None, False
             self._maybe_shrink(now)

@@ -32,7 +32,7 @@ from etcdkit.state.request import proposal as kinds
 from etcdkit.storage.backend.bucket_store import ServerBackend
 from etcdkit.storage.schema import buckets
 
-# Without new entries the store does not grow, and the shortest wait of the guard is this long.
+# The guard looks sooner only after new entries, and near its limit. Its shortest wait is this long.
 IDLE_LOOK_SECONDS: Final = 1.0
 
 
@@ -194,11 +194,11 @@ class Upkeep:
 
     def tick(self, now: float) -> None:
         """Compact, make room, scrub and compare automatically, if it is time. Call it a few times a second."""
-        if self._raft.applied_index != self._looked_index or now >= self._idle_look_at:
+        if now >= self._idle_look_at or (self._raft.applied_index != self._looked_index and self.space.is_near()):
             self._looked_index, self._idle_look_at = self._raft.applied_index, now + IDLE_LOOK_SECONDS
             self.space.tick(now)
             self.scrub.tick(now)
-        self.comparison.tick(now)
+            self.comparison.tick(now)
         if self._auto_compaction is not None:
             self._auto_compaction.tick(now, self._store.current_revision)
 

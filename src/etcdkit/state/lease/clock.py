@@ -8,7 +8,8 @@ Nor can a lease be renewed while one entry is applied in many slices, so that ti
 from collections.abc import Callable
 from typing import Final
 
-# The most that this clock advances between two calls, or during one entry. A member calls it ten times a second.
+# The most that this clock advances between two calls, or during one entry. A leader that has leases calls it ten
+# times a second.
 STEP_SECONDS_MAX: Final = 0.25
 
 

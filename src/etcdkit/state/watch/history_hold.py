@@ -34,6 +34,10 @@ class HistoryHold:
         self._paused_seconds: defaultdict[int, float] = defaultdict(float)  # by stream id
         self._waited_seconds = self._blocked_seconds = 0.0
 
+    @property
+    def is_waiting(self) -> bool:
+        return self._target is not None
+
     def begin(self) -> None:
         """There are watchers now, or the history was replaced."""
         self._move_to(self._source.compact_revision)

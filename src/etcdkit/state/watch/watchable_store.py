@@ -336,6 +336,11 @@ class WatchableStore:
         """Let the store remove compacted revisions at once, unless watchers still need them."""
         self._hold.on_compaction(self._streams.values())
 
+    @property
+    def holds_history(self) -> bool:
+        """Whether a compaction waits for watchers. Only then does `tick` need to know about the quota."""
+        return self._hold.is_waiting
+
     def tick(self, now: float, is_quota_near: bool = False) -> None:
         """Send the progress notifications that are due, and let the store remove what the watchers have received."""
         self._progress.tick(now)

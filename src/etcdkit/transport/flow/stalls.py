@@ -50,8 +50,11 @@ class Stalls:
         """Note each stream's progress, and end those that must go; return the addresses of their clients."""
         peers: list[str] = []
         self._checks += 1
-        for pool in self._seen:
+        for pool, seen in self._seen.items():
             pool.serve_soon()  # not each change of the reserve wakes the pools
+            if not pool.is_tight:
+                seen.clear()
+                continue
             for holder in _choose(pool, self._find_stalled(pool)):
                 del self._seen[pool][holder]
                 peers.append(holder.peer)
@@ -62,8 +65,6 @@ class Stalls:
     def _find_stalled(self, pool: Pool) -> list[tuple[Holder, int]]:
         before = self._seen[pool]
         seen = self._seen[pool] = {}
-        if not pool.is_tight:
-            return []
         stalled = []
         for connection in self.connections:
             for holding in connection.find_holders(pool):

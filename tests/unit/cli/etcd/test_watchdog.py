@@ -68,6 +68,7 @@ SCRIPT = """
 import asyncio, json, signal, time, uvloop
 from etcdkit.cli.etcd.watchdog import watch_loop
 from etcdkit.server.pauses import Pauses
+from etcdkit.server.periodic import PeriodicTasks
 from tests.unit.log_lines import Lines, logger_with
 
 def slow_code():
@@ -76,7 +77,11 @@ def slow_code():
 
 async def main():
     lines = Lines()
-    with watch_loop(Pauses({}, logger_with(lines), lambda: time.monotonic() * 1e6)):
+    pauses = Pauses({}, logger_with(lines), lambda: time.monotonic() * 1e6)
+    PeriodicTasks(asyncio.get_running_loop(), print, pauses).every(0.1, lambda: None, "a test")
+    with watch_loop(pauses):
+        while pauses.on_next_tick is None:  # an idle member's watchdog has no timer of its own
+            await asyncio.sleep(0.01)
         while not any("slow_code" in line.get("where", "") for line in lines.lines):
             await asyncio.sleep(0.01)
             slow_code()

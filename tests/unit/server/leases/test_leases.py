@@ -205,6 +205,19 @@ def test_the_leader_answers_for_its_own_leases(tmp_path: Path) -> None:
     run(scenario())
 
 
+def test_the_timer_runs_only_while_there_are_leases(tmp_path):
+    async def scenario():
+        async with running_server(tmp_path) as (server, _):
+            leases, lessor = server.leases, server.state.lessor
+            await until(lambda: lessor.is_primary and not leases.needs_timer)
+            await server.service.call(kinds.LEASE_GRANT, LeaseGrantRequest(ID=7, TTL=TTL_SECONDS))
+            leases.clock._now += 2 * TTL_SECONDS
+
+            await until(lambda: leases.expired_total == 1 and not leases.needs_timer)
+
+    run(scenario())
+
+
 def test_leases_do_not_age_while_renewals_wait_for_an_overdue_round(tmp_path):
     async def scenario():
         async with running_server(tmp_path) as (server, _):

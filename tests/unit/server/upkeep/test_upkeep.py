@@ -68,9 +68,13 @@ def test_revisions_are_compacted_automatically_by_the_leader(tmp_path: Path) -> 
     run(scenario())
 
 
-def test_the_guard_looks_after_each_entry_and_otherwise_once_a_second(tmp_path: Path) -> None:
+@pytest.mark.parametrize(("value_bytes", "expected"), [(1, []), (1_200_000, [1.3])])
+def test_the_guard_looks_once_a_second_and_near_its_limit_after_each_entry(tmp_path, value_bytes, expected):
     async def scenario() -> None:
-        async with running_server(tmp_path) as (server, _):
+        async with running_server(tmp_path, quota_backend_bytes=2_000_000, reclaim_space_at_percent=100) as (server, _):
+            server.periodic.stop()
+            server.upkeep.space.tick(server.environment.loop.time())
+            await server.service.call(kinds.PUT, PutRequest(key=b"a", value=bytes(value_bytes)))
             looks: list[float] = []
             server.upkeep.space.tick = looks.append
             later = server.environment.loop.time() + 100
@@ -83,7 +87,7 @@ def test_the_guard_looks_after_each_entry_and_otherwise_once_a_second(tmp_path: 
 
             assert tick(0, 0.5, 0.9, 1.1, 1.2) == [0, 1.1]
             server.raft.applied_index += 1
-            assert tick(1.3, 1.4) == [1.3]
+            assert tick(1.3, 1.4) == expected
             server.raft.applied_index -= 1
 
     run(scenario())
