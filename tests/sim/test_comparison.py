@@ -7,6 +7,7 @@ import pytest
 from etcdkit.server.upkeep import comparison
 from etcdkit.server.upkeep.maintenance import Maintenance
 from etcdkit.server.upkeep.upkeep import Upkeep
+from sim.world.peers import EXTRA_AGE_SECONDS
 from tests.sim.scripted import ScriptedRun, script
 
 SETTLE_SECONDS, INTERVAL_SECONDS = 1.0, 8.0
@@ -41,11 +42,11 @@ def test_the_leader_compares_at_intervals_and_after_a_member_has_come_back():
         assert INTERVAL_SECONDS <= second.began_at - first.began_at < INTERVAL_SECONDS + 1
 
         run.cluster.crash(follower.member_id, power=False)
-        run.sleep(SETTLE_SECONDS)
+        run.sleep(EXTRA_AGE_SECONDS + SETTLE_SECONDS)  # the simulator dates each connection back by that much
         follower = run.restart(follower)
         third = wait_compared(run, leader, follower)
 
-        assert third.began_at - second.began_at < INTERVAL_SECONDS
+        assert third.began_at - second.began_at < INTERVAL_SECONDS - 1
         assert not (first.differs or second.differs or third.differs)
         assert last_of(other, leader) == comparison.NOT_COMPARED
 
