@@ -3,7 +3,8 @@
 Rules
   * The short forms together must fit into two hours on two cores. Each keeps every kind of fault, and the verdict.
   * A form is added to the command. In both, a word such as NAME=value sets a variable.
-  * Steps start in this order, as soon as their cores are free. So long steps come first.
+  * Steps start in this order, as soon as their cores are free. Those that measure time come first, and so run beside
+    each other, not beside a compiler.
 """
 
 import math
@@ -39,7 +40,7 @@ def soak(form: str, *, short: str | None, long: str, needs: str = "") -> Step:
     """A soak lasts until it has done each kind of routine work, also if its minutes are over."""
     return Step(
         f"ETCDKIT_SOAK_FORM={form} {PYTEST} -s",
-        cores=0.75,
+        cores=1,
         short=short and f"ETCDKIT_SOAK_MINUTES={short}",
         long=f"ETCDKIT_SOAK_MINUTES={long}",
         needs=f"etcd-3.7.5 {needs}",
@@ -64,25 +65,23 @@ STEPS: Final = {
     "large-cluster": Step(
         f"{PYTEST} -s",
         cores=2,
-        short="ETCDKIT_LARGE_CLUSTER_GB=1",
+        short="ETCDKIT_LARGE_CLUSTER_GB=0.5",
         long="ETCDKIT_LARGE_CLUSTER_GB=16",
         files="tests/soak/test_large_cluster.py",
     ),
     "robustness": Step("make robustness", 2, needs="etcd-3.7.5"),
     "kubernetes": Step("make kubernetes", 2),
     "kubernetes-slow-list": Step("make kubernetes ARGS=--slow-list", 2),
+    "program-faults": Step(
+        "make program-faults",
+        cores=2,
+        short=f"ARGS='--jobs=5 {PROGRAM_FAULTS}'",
+        needs="etcd-3.5.37 etcd-3.7.5 postgresql java node",
+    ),
     "soak": soak("ours", short=None, long="20"),
     "soak-tight": soak("tight", short="4", long="60"),
     "soak-upgrade": soak("upgrade", short="4", long="20", needs="release"),
     "soak-upstream": soak("upstream", short="4", long="20", needs="etcd-3.5.37"),
-    "soak-unattended": Step(
-        f"{PYTEST} -s",
-        cores=0.5,
-        short="ETCDKIT_SOAK_MINUTES=3",
-        long="ETCDKIT_SOAK_MINUTES=60",
-        files="tests/soak/test_unattended.py",
-    ),
-    "slow-store": Step(f"ETCDKIT_SLOW_STORE=1 {PYTEST} --numprocesses=6", 0.5, files="tests/soak/test_slow_store.py"),
     "client-campaign": Step(
         f"ETCDKIT_CLIENT_ROUNDS=6 {PYTEST}",
         cores=1,
@@ -98,13 +97,16 @@ STEPS: Final = {
         needs="etcd-3.5.37 etcd-3.7.5",
         files="tests/compat/unhealthy/test_unhealthy_real.py",
     ),
-    "program-faults": Step(
-        "make program-faults",
-        cores=2,
-        short=f"ARGS='--jobs=5 {PROGRAM_FAULTS}'",
-        needs="etcd-3.5.37 etcd-3.7.5 postgresql java node",
+    # The rest can bear a busy machine.
+    "deploy-test": Step("make deploy-test", 1, short=f"ARGS='-k \"{DEPLOYED}\"'", needs="helm"),
+    "slow-store": Step(f"ETCDKIT_SLOW_STORE=1 {PYTEST} --numprocesses=6", 0.5, files="tests/soak/test_slow_store.py"),
+    "soak-unattended": Step(
+        f"{PYTEST} -s",
+        cores=0.5,
+        short="ETCDKIT_SOAK_MINUTES=3",
+        long="ETCDKIT_SOAK_MINUTES=60",
+        files="tests/soak/test_unattended.py",
     ),
-    "deploy-test": Step("make deploy-test", 1.25, short=f"ARGS='-k \"{DEPLOYED}\"'", needs="helm"),
     "power": Step("make power", 1, short="ARGS='--cuts 20 --sample 5'"),
     "campaign": Step(
         PYTEST,
@@ -116,7 +118,7 @@ STEPS: Final = {
     ),
     "damage-cluster": Step(
         f"{PYTEST} -s",
-        cores=0.75,
+        cores=1,
         short="ETCDKIT_DAMAGE_TRIALS=15",
         long="ETCDKIT_DAMAGE_TRIALS=200",
         files="tests/e2e/recovery/test_cluster_damage.py",
@@ -161,5 +163,11 @@ STEPS: Final = {
     "check": Step("make check", 1),
     "test-lowest": Step("make test-lowest", 2),
     "test": Step("make test ARGS=--beside-gate", 3, needs="rest"),
-    "test-rest": Step("make test-rest ARGS='--full --beside-gate'", 4, needs="rest benchmark"),
+    "test-rest": Step(
+        "make test-rest",
+        cores=4,
+        short="ARGS='--full --beside-gate --ignore=tests/unit/benchmarks --ignore=tests/compare'",
+        long="ARGS='--full --beside-gate'",
+        needs="rest benchmark",
+    ),
 }

@@ -38,7 +38,8 @@ FORM = os.environ.get("ETCDKIT_SOAK_FORM") or "ours"
 SEED = int(os.environ.get("ETCDKIT_SOAK_SEED") or (os.getpid() if HAS_THE_MACHINE else 1))
 # In each wave the store grows to the peak, and shrinks again.
 WAVES = max(3, int(MINUTES / 10)) if MINUTES >= 10 else 2
-PEAK_BYTES = int(min(500, 25 * MINUTES) * usage.MB)
+# A smaller store would not test the tight form's memory limit, and its quota would leave too little for other writes.
+PEAK_BYTES = int((500 if FORM == "tight" else min(500, 25 * MINUTES)) * usage.MB)
 GROWTH_STEP_BYTES = 100 * usage.MB
 # No member of a healthy cluster logs these. A repair would hide a false alarm.
 ALARMS = ("Traceback", "failed to scrub", "self-repair: ")

@@ -79,7 +79,7 @@ def test_the_marker_slow_stands_in_the_file_of_its_test() -> None:
 
 
 def test_the_gate_runs_what_the_rest_leaves_out() -> None:
-    assert "--full" in STEPS["test-rest"].command
+    assert "--full" in STEPS["test-rest"].short and "--full" in STEPS["test-rest"].long
     for path in (REPOSITORY / "tests").rglob("test_*.py"):
         text = path.read_text()
         assert "mark.slow" in text or not re.search(r"mark\.(full|sample)\b", text), path
