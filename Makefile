@@ -71,9 +71,9 @@ coverage:             ## the lines that `make test` does not reach, or the tests
 
 ### More tests; CI runs the first after `make check` and `make test`
 
-# These tests wait for timers half of the time, so two cores can serve more of them.
+# These tests wait for timers most of the time, so two cores can serve many of them.
 test-rest: test-programs ## the tests marked slow, and what `make test` skipped; ARGS=--full adds long variants
-	ETCDKIT_MUST_HAVE="$$(tools/clients.sh rest $(if $(filter --full,$(ARGS)),benchmark))" .venv/bin/python $(PYTEST) --numprocesses=6 --part=rest --no-loadscope-reorder $(ARGS)
+	ETCDKIT_MUST_HAVE="$$(tools/clients.sh rest $(if $(filter --full,$(ARGS)),benchmark))" .venv/bin/python $(PYTEST) --numprocesses=8 --part=rest --no-loadscope-reorder $(ARGS)
 
 test-programs: dev    ## set up what test-rest needs: upstream etcd 3.5, 3.6 and 3.7, the last release, other clients
 	tools/clients.sh rest >/dev/null

@@ -183,6 +183,7 @@ def test_fastapi(application, member, client, listener):
     check_restart(application, member, client, partial(post, listener))
 
 
+@pytest.mark.full(cases=["sync-", "gthread --threads=4---preload", "gevent-"])
 @pytest.mark.parametrize("preload", ["", "--preload"])
 @pytest.mark.parametrize("worker", ["sync", "gthread --threads=4", "gevent"])
 def test_flask_under_gunicorn(application, member, client, listener, worker, preload):

@@ -73,6 +73,7 @@ def interpreter_of(wheel: Path) -> str | None:
     return None
 
 
+@pytest.mark.full
 @pytest.mark.needs("namespaces")
 def test_a_wheel_runs_where_nothing_is_installed(wheel: Path, tmp_path: Path) -> None:
     python = interpreter_of(wheel)

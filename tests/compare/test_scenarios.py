@@ -22,6 +22,7 @@ def play(name, folder):
     return asyncio.run(run_trial(SCENARIOS[name], trial))
 
 
+@pytest.mark.full
 @pytest.mark.parametrize(
     ("name", "harms"),
     [

@@ -31,6 +31,7 @@ PARTS = {
 }
 
 
+@pytest.mark.full(cases=["attacks"])
 @pytest.mark.parametrize("part", PARTS)
 def test_passes_on_h2(part, tmp_path):
     command = [sys.executable, "-m", "pytest", "-q", "-pno:cacheprovider", f"--basetemp={tmp_path}", PROOF]

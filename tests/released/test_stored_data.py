@@ -33,8 +33,19 @@ STORED["etcdkit-0.6.0"] = STORED["etcdkit-0.5.1"] = STORED["etcdkit-0.5.0"] = ST
 STORED["etcdkit-1.0.0"] = STORED["etcdkit-0.7.0"] = STORED["etcdkit-0.6.1"] = STORED["etcdkit-0.6.0"]
 STORED["etcdkit-1.1.0"] = STORED["etcdkit-1.0.0"]
 STORED["etcdkit-2.0.0"] = (*STORED["etcdkit-1.1.0"], "restored.etcd")
-SINGLE = [(release, name) for release in STORED for name in STORED[release] if name != "auto-join"]
-JOINED = [release for release in STORED if "auto-join" in STORED[release]]
+# These need the same steps of the upgrade as a release that CI opens.
+ONLY_FULL = {f"etcdkit-{version}" for version in ("0.5.1", "0.6.0", "0.6.1", "0.7.0", "1.0.0")}
+
+
+def case(release, *more):
+    return pytest.param(release, *more, marks=[pytest.mark.full] if release in ONLY_FULL else [])
+
+
+def releases_with(name):
+    return [case(release) for release in STORED if name in STORED[release]]
+
+
+SINGLE = [case(release, name) for release in STORED for name in STORED[release] if name != "auto-join"]
 
 
 def flags_for(name):
@@ -83,7 +94,7 @@ def test_it_opens_whole(archives, tmp_path: Path, release: str, name: str) -> No
             assert json.load(response)["etcdserver"].startswith(version)
 
 
-@pytest.mark.parametrize("release", [release for release in STORED if "copied.etcd" in STORED[release]])
+@pytest.mark.parametrize("release", releases_with("copied.etcd"))
 def test_a_copy_opens_with_force_new_cluster(archives, tmp_path: Path, release: str) -> None:
     expected, copied = read_expected(archives, release)["copied.etcd"], archives.copy(release, tmp_path, "copied.etcd")
     # The space guard would withdraw the alarm of a member that this flag drops.
@@ -115,7 +126,7 @@ def test_a_rollback_to_the_previous_release_keeps_all_data(archives, tmp_path, n
         assert "self-repair:" not in (tmp_path / "default.log").read_text()
 
 
-@pytest.mark.parametrize("release", [release for release in STORED if "histories:2" in STORED[release]])
+@pytest.mark.parametrize("release", releases_with("histories:2"))
 def test_two_histories_stay_apart(archives, tmp_path: Path, release: str) -> None:
     revision = read_expected(archives, release)["histories:2"]["revision"]
     words = ["snapshot", "restore", archives.unpack(release) / "histories", f"--revision={revision}"]
@@ -126,7 +137,7 @@ def test_two_histories_stay_apart(archives, tmp_path: Path, release: str) -> Non
     assert not list(tmp_path.iterdir())
 
 
-@pytest.mark.parametrize("release", JOINED)
+@pytest.mark.parametrize("release", releases_with("auto-join"))
 def test_founders_keep_their_cluster_and_replace_a_lost_disk(archives, tmp_path: Path, release: str) -> None:
     expected = read_expected(archives, release)["auto-join"]
     folder = archives.copy(release, tmp_path, "auto-join")

@@ -82,6 +82,7 @@ BUGS = {
 }
 
 
+@pytest.mark.sample
 @pytest.mark.parametrize("name", BUGS)
 def test_a_planted_bug_is_found(name, monkeypatch):
     methods, play, text = BUGS[name]

@@ -21,6 +21,7 @@ def hunter():
         process.kill()
 
 
+@pytest.mark.sample
 @pytest.mark.parametrize("name", BUGS)
 def test_a_planted_bug_is_found(name, hunter):
     print(name, file=hunter.stdin, flush=True)

@@ -61,6 +61,8 @@ def test_no_member_starts_without_its_volume():
     assert all(sum(each[event] for each in counts) for event in ("files", "detach", "refuse", "attach"))
 
 
+@pytest.mark.slow
+@pytest.mark.sample
 @pytest.mark.parametrize(("name", "bug", "fault"), BUGS, ids=[bug.__name__ for _, bug, _ in BUGS])
 def test_a_planted_bug_is_found(monkeypatch, name, bug, fault):
     monkeypatch.setattr(founder_rules if hasattr(founder_rules, name) else Founder, name, bug)

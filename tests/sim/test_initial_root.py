@@ -69,6 +69,7 @@ def test_a_new_cluster_is_never_open_and_never_stuck(seed):
     assert run(seed).counts["step"]
 
 
+@pytest.mark.sample
 @pytest.mark.parametrize(("name", "bug", "fault"), BUGS, ids=[bug.__name__ for _, bug, _ in BUGS])
 def test_a_planted_bug_is_found(monkeypatch, name, bug, fault):
     monkeypatch.setattr(InitialRoot, name, bug)

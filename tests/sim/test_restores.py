@@ -33,6 +33,7 @@ def test_no_restore_repeats_a_revision_or_mixes_histories():
     assert all(sum(each[event] for each in counts) for event in ("restore", "crash"))
 
 
+@pytest.mark.sample
 @pytest.mark.parametrize(("owner", "name", "bug", "fault"), BUGS.values(), ids=BUGS)
 def test_a_planted_bug_is_found(monkeypatch, owner, name, bug, fault):
     monkeypatch.setattr(owner, name, bug)

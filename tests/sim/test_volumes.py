@@ -36,6 +36,7 @@ def test_histories_stay_apart_and_all_hosts_serve_again():
     assert all(sum(each[event] for each in counts) for event in EVENTS)
 
 
+@pytest.mark.sample
 @pytest.mark.parametrize(("owner", "name", "bug", "fault"), BUGS.values(), ids=BUGS)
 def test_a_planted_bug_is_found(monkeypatch, owner, name, bug, fault):
     monkeypatch.setattr(owner, name, bug)

@@ -275,6 +275,7 @@ class RunningCluster:
             except RuntimeError as error:
                 if not any(text in str(error) for text in passing) or time.monotonic() > deadline:
                     raise
+            time.sleep(0.2)
 
     def mount_small_disk(self, name: str, size_bytes: int) -> None:
         """Give this member, which may be added later, `disk` for its data."""

@@ -14,6 +14,8 @@ from typing import Final, Protocol
 PATIENCE_SECONDS: Final = 240.0
 # A package index may be far away, and a busy machine takes minutes to install and compile. As much as pytest allows.
 INSTALL_SECONDS: Final = 540.0
+PAUSE_SECONDS_MIN: Final = 0.05
+PAUSE_SECONDS_MAX: Final = 1.0
 
 
 class _Process(Protocol):
@@ -26,15 +28,17 @@ def wait_until[Found](
     *,
     ignoring: type[Exception] | tuple[type[Exception], ...] = (),
     needs: _Process | None = None,
-    pause_seconds: float = 0.05,
+    pause_seconds: float | None = None,
 ) -> Found:
     """Return the first true result of `condition`. Fail after PATIENCE_SECONDS, or when the process `needs` has ended.
 
     The errors in `ignoring` count as false. `what` goes into the message; a function is called only then.
     """
-    deadline = time.monotonic() + PATIENCE_SECONDS
+    began_at = time.monotonic()
+    deadline = began_at + PATIENCE_SECONDS
     last: object
     while True:
+        asked_at = time.monotonic()
         # Asked first: the process may fulfil the condition just before it ends.
         code = needs.poll() if needs else None
         try:
@@ -46,7 +50,13 @@ def wait_until[Found](
         if code is not None or time.monotonic() > deadline:
             why = f"{PATIENCE_SECONDS} s are over" if code is None else f"the process ended with {code}"
             raise AssertionError(f"{why}, last result {last!r}; waited for: {what() if callable(what) else what}")
-        time.sleep(pause_seconds)
+        time.sleep(_choose_pause(began_at, asked_at) if pause_seconds is None else pause_seconds)
+
+
+def _choose_pause(began_at: float, asked_at: float) -> float:
+    """An expensive condition, such as a command, must not take a core for a long wait. That costs a tenth more time."""
+    now = time.monotonic()
+    return max(PAUSE_SECONDS_MIN, min(4 * (now - asked_at), (now - began_at) / 10, PAUSE_SECONDS_MAX))
 
 
 async def until(condition: Callable[[], object], *, pause_seconds: float = 0.005) -> None:

@@ -237,6 +237,7 @@ def test_a_place_in_the_cluster_is_found(cluster: Cluster, tmp_path: Path) -> No
     while (done := subprocess.run(add, env=clean_environment(), capture_output=True, text=True)).returncode:
         # Members refuse that until they have been connected with each other for 5 s.
         assert "unhealthy cluster" in done.stderr and time.monotonic() < deadline, done.stderr
+        time.sleep(0.2)
     lists = [f"{member.peer_url}/members" for member in cluster.members.values()]  # a follower may apply it later
     wait_until(lambda: all(free.encode() in read_page(url, timeout=PATIENCE_SECONDS)[1] for url in lists))
     described = {**cluster.urls, "m4": (free,)}

@@ -72,11 +72,13 @@ def check_equal(line: Line, endpoints: str) -> None:
     assert expected == actual, f"\nreal {expected}\nours {actual}"
 
 
+@pytest.mark.sample
 @pytest.mark.parametrize("line", ARGUMENTS, ids=str)
 def test_wrong_arguments_are_refused_alike(line: Line, cluster: RunningCluster) -> None:
     check_equal(line, cluster.endpoints)
 
 
+@pytest.mark.sample
 @pytest.mark.parametrize("line", READS, ids=str)
 def test_several_endpoints_are_asked_and_printed_alike(line: Line, cluster: RunningCluster, tmp_path: Path) -> None:
     cluster.ctl("defrag")

@@ -136,6 +136,7 @@ def test_words_are_understood_and_files_described_alike(line: str, files: Path, 
     assert expected.seen == actual.seen
 
 
+@pytest.mark.sample
 @pytest.mark.parametrize("tool", ["etcdutl", "etcdctl"])
 @pytest.mark.parametrize("line", RESTORES)
 def test_a_restore_says_and_makes_the_same(line: str, tool: str, files: Path, tmp_path: Path) -> None:

@@ -46,6 +46,7 @@ def close_in_thread(client):
 
 
 # An interrupt may leave a socket or a file to the collector, and may hit a generator that is being discarded.
+@pytest.mark.sample
 @pytest.mark.filterwarnings("ignore::ResourceWarning", "ignore:(?s).*KeyboardInterrupt")
 @pytest.mark.parametrize("handler", [interrupt, call, Client.close, close_in_thread])
 @pytest.mark.parametrize("name", OPERATIONS)

@@ -332,7 +332,7 @@ def test_a_member_without_auto_join_shows_its_token(tmp_path):
         assert list(site.wait_for_voters(1)) == ["m1"]
 
 
-@pytest.mark.full(cases=["3.6.18"])
+@pytest.mark.full(cases=["3.5.37", "3.6.18"])
 @pytest.mark.parametrize("version", ["3.5.37", "3.6.18", "3.7.5"])
 def test_beside_two_go_members_with_tls_and_a_password(tmp_path, version):
     with Site(tmp_path, "https") as site:

@@ -21,6 +21,8 @@ from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS, wait_until
 from tests.support.reference import REPOSITORY, reference_binary
 
+pytestmark = pytest.mark.slow(order=4)
+
 OURS = ours_binary("etcd")
 WAITS = "waits for its peers before it bootstraps"
 # The host `b` gets its address only after `a` has begun to wait.

@@ -15,6 +15,8 @@ from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS, wait_until
 from tests.support.reference import reference_binary
 
+pytestmark = pytest.mark.slow(order=4)
+
 OURS, UPSTREAM = ours_binary("etcd"), reference_binary("etcd")
 MAJORITY = "--found-with-majority"
 

@@ -5,12 +5,16 @@ import shutil
 import socket
 import uuid
 
+import pytest
+
 from tests.support.etcdctl import ctl
 from tests.support.faults.repairs import start_cluster, start_until
 from tests.support.founding import plan
 from tests.support.harness import read_page
 from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS
+
+pytestmark = pytest.mark.slow(order=5)
 
 OURS = ours_binary("etcd")
 

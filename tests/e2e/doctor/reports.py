@@ -4,7 +4,6 @@ import json
 import os
 import re
 import subprocess
-import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 
@@ -13,7 +12,7 @@ from etcdkit.throwaway.ports import free_port
 from etcdkit.throwaway.target import Target
 from tests.support.etcdctl import ctl
 from tests.support.ours import ours_binary
-from tests.support.patience import PATIENCE_SECONDS
+from tests.support.patience import PATIENCE_SECONDS, wait_until
 
 # On a busy machine these findings may be right, and they do not go away.
 SPEED = "--skip=syncs,leader-changes"
@@ -29,17 +28,19 @@ def ctl_at(served, *arguments):
 
 def report(served, checks, *flags, until=lambda found: True):
     """Wait until exactly these checks have findings; return the report, with its findings by check."""
-    deadline = time.monotonic() + PATIENCE_SECONDS
-    while True:
+    found = {}
+
+    def run_doctor():
+        nonlocal found
         done = ctl_at(served, "doctor", "-w", "json", *flags)
         assert done.stdout, done.stderr
         found = json.loads(done.stdout)
-        if {finding["check"] for finding in found["findings"]} == set(checks) and until(found):
-            severities = {finding["severity"] for finding in found["findings"]}
-            assert done.returncode == (2 if "critical" in severities else 1 if severities else 0)
-            return found | {finding["check"]: finding for finding in found["findings"]}
-        assert time.monotonic() < deadline, found
-        time.sleep(0.2)
+        return {finding["check"] for finding in found["findings"]} == set(checks) and until(found) and done
+
+    done = wait_until(run_doctor, lambda: found)
+    severities = {finding["severity"] for finding in found["findings"]}
+    assert done.returncode == (2 if "critical" in severities else 1 if severities else 0)
+    return found | {finding["check"]: finding for finding in found["findings"]}
 
 
 def is_complete(found):
@@ -77,9 +78,7 @@ def grpc_proxy(cluster, folder, *flags):
     with subprocess.Popen([*command, f"--listen-addr={address}", *flags], cwd=folder) as process:
         try:
             target = Target([address])
-            deadline = time.monotonic() + PATIENCE_SECONDS
-            while ctl_at(target, "get", "key").returncode:
-                assert time.monotonic() < deadline
+            wait_until(lambda: not ctl_at(target, "get", "key").returncode, "the proxy", needs=process)
             yield target
         finally:
             process.kill()

@@ -46,7 +46,7 @@ def script(folder, *, usual, m1):
     return str(path)
 
 
-@pytest.mark.full(cases=["3.6.18"])
+@pytest.mark.full(cases=["3.5.37", "3.6.18"])
 def test_a_sound_cluster_has_no_finding_until_the_data_of_a_member_change(executable, tmp_path, monkeypatch):
     with (
         EtcdCluster(executable=executable, root_password="secret") as cluster,
@@ -331,7 +331,7 @@ def test_a_member_that_never_started_and_flags_that_are_wrong():
         assert "there is no check 'nope'" in ctl_at(server, "doctor", "--skip=nope").stderr
 
 
-@pytest.mark.full(cases=["3.6.18"])
+@pytest.mark.full(cases=["3.5.37", "3.6.18"])
 def test_history_that_a_retention_keeps_is_no_finding(executable, monkeypatch):
     monkeypatch.setattr("etcdkit.admin.doctor.checks.OLD_REVISIONS_MAX", 0)
     for retention, expected in (("0", ["history"]), ("1h", [])):

@@ -21,6 +21,8 @@ from tests.support.ours import ours_binary
 from tests.support.patience import wait_until
 from tests.support.reference import reference_binary
 
+pytestmark = pytest.mark.slow(order=5)
+
 BUMP = 1_000_000_000
 OURS = ours_binary("etcd")
 BUMPED = "bumped and compacted the revision"

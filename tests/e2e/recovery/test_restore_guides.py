@@ -23,6 +23,8 @@ from tests.support.ours import ours_binary
 from tests.support.patience import wait_until
 from tests.support.reference import reference_binary
 
+pytestmark = pytest.mark.slow(order=3)
+
 BUMP = 1_000_000_000
 ETCDCTL = ours_binary("etcdctl")
 WAITS = "restored without --initial-cluster, and waits for its peers"

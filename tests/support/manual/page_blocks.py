@@ -48,7 +48,7 @@ NOT_RUN: Final = {
     "$ ETCDKIT_PURE=1 make dev": "builds this checkout anew, and runs all tests",
     "$ make power ": "needs the checkout and root, and runs for minutes; it is a step of the gate",
     "$ make robustness ": "needs the checkout and Go, and runs for minutes; it is a step of the gate",
-    "$ make compare ": "needs the checkout, and runs for minutes; tests/compare runs a sample",
+    "$ make compare ": "needs the checkout, and runs for minutes; it is a step of the gate",
 }
 
 

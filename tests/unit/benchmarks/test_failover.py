@@ -16,6 +16,7 @@ from benchmarks.scenario import Sample, Workbench, asking
 pytestmark = pytest.mark.slow(order=5)
 
 
+@pytest.mark.full
 def test_a_paused_leader_costs_an_election_timeout(tmp_path):
     (sample,) = Failover(fault=PAUSED, size=3).measure(Workbench(tmp_path), Contender.OURS).values()
 

@@ -39,6 +39,7 @@ def processes_below(folder: Path) -> list[str]:
     return found
 
 
+@pytest.mark.full
 @pytest.mark.needs("h2load", "binding")
 def test_a_quick_run_measures_both_and_prints_every_row(tmp_path: Path) -> None:
     """By h2load, by our own client, with tokens, over TLS, a cluster: all that can go wrong here."""

@@ -54,6 +54,7 @@ def test_the_table_does_not_run_without_a_memory_limit(monkeypatch):
         table.run_table(table.parse(["mixed"]))
 
 
+@pytest.mark.full
 @pytest.mark.slow(order=5)
 def test_a_row_fails_with_the_error_of_a_neighbour(tmp_path, monkeypatch):
     go_etcd("3.7.5")

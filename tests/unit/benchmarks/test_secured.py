@@ -24,6 +24,7 @@ def body(folder: Path) -> Path:
     return path
 
 
+@pytest.mark.sample
 @pytest.mark.parametrize("is_jwt", [False, True], ids=["simple", "jwt"])
 @pytest.mark.needs("h2load")
 def test_a_token_gets_in_and_nothing_else(contender: Contender, is_jwt: bool, tmp_path: Path) -> None:

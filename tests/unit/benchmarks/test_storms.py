@@ -7,7 +7,7 @@ from benchmarks.scenario import Workbench
 from benchmarks.storms import STORMS, TOOL, Storm
 from tests.support.machine import need
 
-pytestmark = pytest.mark.slow(order=5)
+pytestmark = [pytest.mark.slow(order=5), pytest.mark.full]
 
 
 @pytest.fixture(autouse=True)
@@ -15,7 +15,6 @@ def tool():
     need("benchmark", lambda: TOOL if TOOL.exists() else None)
 
 
-@pytest.mark.full
 def test_a_storm_gives_all_its_rows(tmp_path):
     samples = STORMS[0].measure(Workbench(tmp_path, quick=True), Contender.OURS)
 
