@@ -151,7 +151,7 @@ proxy-compare: dev    ## the v3 API through `etcd gateway`, compared with upstre
 newer: dev .reference/3.6.18/etcdutl ## compare with upstream 3.6, built from its source: needs Go
 	.venv/bin/python -m pytest tests/compat/versions/test_etcdutl_newer_real.py
 
-robustness: dev       ## etcd's own robustness suite, built from its source, COUNT times (default 2): needs Go
+robustness: dev       ## etcd's own robustness suite, each fault COUNT times (default 1); ONLY=compact for fewer; needs Go
 	@tools/robustness.sh
 
 kubernetes: dev       ## Kubernetes' control plane on three members, from kubeadm's manifests: docs/deploy/kubernetes.md

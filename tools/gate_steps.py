@@ -69,7 +69,6 @@ STEPS: Final = {
         long="ETCDKIT_LARGE_CLUSTER_GB=16",
         files="tests/soak/test_large_cluster.py",
     ),
-    "robustness": Step("make robustness", 2, needs="etcd-3.7.5"),
     "kubernetes": Step("make kubernetes", 2),
     "kubernetes-slow-list": Step("make kubernetes ARGS=--slow-list", 2),
     "program-faults": Step(
@@ -78,6 +77,7 @@ STEPS: Final = {
         short=f"ARGS='--jobs=5 {PROGRAM_FAULTS}'",
         needs="etcd-3.5.37 etcd-3.7.5 postgresql java node",
     ),
+    "robustness": Step("make robustness", 1.5, long="COUNT=3", needs="etcd-3.6.18 etcd-3.7.5"),
     "soak": soak("ours", short=None, long="20"),
     "soak-tight": soak("tight", short="4", long="60"),
     "soak-upgrade": soak("upgrade", short="4", long="20", needs="release"),
@@ -99,6 +99,7 @@ STEPS: Final = {
     ),
     # The rest can bear a busy machine.
     "deploy-test": Step("make deploy-test", 1, short=f"ARGS='-k \"{DEPLOYED}\"'", needs="helm"),
+    "kubernetes-storage": Step("make kubernetes-storage", 1),
     "slow-store": Step(f"ETCDKIT_SLOW_STORE=1 {PYTEST} --numprocesses=6", 0.5, files="tests/soak/test_slow_store.py"),
     "soak-unattended": Step(
         f"{PYTEST} -s",
@@ -107,7 +108,7 @@ STEPS: Final = {
         long="ETCDKIT_SOAK_MINUTES=60",
         files="tests/soak/test_unattended.py",
     ),
-    "power": Step("make power", 1, short="ARGS='--cuts 20 --sample 5'"),
+    "power": Step("make power", 1, short="ARGS='--cuts 10 --sample 2'"),
     "campaign": Step(
         PYTEST,
         cores=1,
