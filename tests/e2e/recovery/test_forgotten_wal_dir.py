@@ -9,8 +9,6 @@ from tests.support.ours import ours_binary
 from tests.support.patience import PATIENCE_SECONDS
 from tests.support.server.member_on_disk import open_member
 
-pytestmark = pytest.mark.slow(order=5)
-
 
 def test_the_refusal_names_the_flag_and_leaves_no_log(tmp_path):
     flags = [f"--wal-dir={tmp_path / 'wal'}"]
