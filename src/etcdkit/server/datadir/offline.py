@@ -98,12 +98,12 @@ def rewriting_database(data_dir: DataDir, report: Callable[[str], None]) -> Iter
 
 def open_file(path: Path) -> DatabaseReader:
     """Open a snapshot, or a copy of a member's `db`. Raise StorageError."""
-    from etcdkit.storage.backend.salvage.verified_salvage import read_verified  # a member's start does not need it
-
     if not is_lmdb(path):
         return BoltReader(path)
     if not old_layout.has_checksums(path):
         return OldStoreReader(path)
+    from etcdkit.storage.backend.salvage.verified_salvage import read_verified  # a member's start does not need it
+
     # A torn copy has pages of several commits, on which LMDB may crash.
     with closing(StoreFolder(path, readonly=True)), closing(PageFile(path)) as file:
         if not (file.roots and read_verified(file, file.roots[0], lambda *item: None).is_whole):

@@ -61,7 +61,7 @@ class BoltReader:
         return None
 
     def iterate(self, bucket: bytes) -> Iterator[list[Item]]:
-        """Yield the items of a bucket in order, one list per page; nothing if the bucket does not exist."""
+        """Yield the items of a bucket in order, in lists; nothing if the bucket does not exist."""
         value = self._roots.get(bucket)
         if value is not None:
             yield from self._trees.iterate(BUCKET_HEADER.unpack_from(value)[0], value)
@@ -69,8 +69,8 @@ class BoltReader:
     def find_last(self, bucket: bytes) -> Item | None:
         """Return the last item of a bucket."""
         if value := self._roots.get(bucket):
-            for place, page in self._trees.leaves(BUCKET_HEADER.unpack_from(value)[0], value, is_backward=True):
-                if items := self._trees.read_items(place, page):
+            for number, page in self._trees.leaves(BUCKET_HEADER.unpack_from(value)[0], value, is_backward=True):
+                if items := self._trees.read_items(number, page):
                     return items[-1]
         return None
 
@@ -132,12 +132,12 @@ class BoltReader:
         """Return bucket name -> bucket value."""
         roots: dict[bytes, bytes] = {}
         previous: bytes | None = None
-        for place, page in self._trees.leaves(self.meta.root_page, b""):
-            items = self._trees.read_items(place, page, has_buckets=True)
+        for number, page in self._trees.leaves(self.meta.root_page, b""):
+            items = self._trees.read_items(number, page, has_buckets=True)
             if items:
-                previous = self._trees.check_order(place, items, previous)
+                previous = self._trees.check_order(number, items, previous)
             for index, (name, value) in enumerate(items):
                 if read_element_flags(page, index) != BUCKET_ELEMENT or len(value) < BUCKET_HEADER.size:
-                    raise BoltError(f"{self._path}: {place}: the root holds something that is not a bucket: {name!r}")
+                    raise self._trees.error_at(number, f"the root holds something that is not a bucket: {name!r}")
                 roots[name] = value
         return roots

@@ -4,7 +4,7 @@
     migrate      the same content, with another version in `meta`; replaces the old file
     restore      the content of a snapshot or a store, with the members of the new cluster
 
-Items are copied page by page, so memory does not grow with the file. The new file is complete and synced before it gets
+Items are copied in chunks, so memory does not grow with the file. The new file is complete and synced before it gets
 its final name.
 """
 
@@ -19,8 +19,6 @@ from etcdkit.base.invariant import StorageError
 from etcdkit.storage.bolt.reader import BoltReader, Item
 from etcdkit.storage.bolt.writer import BoltWriter
 
-# Small enough to stay in the processor's cache until it is written.
-WRITE_BUFFER_BYTES: Final = 256 * 1024
 # A member's start removes files with such names: etcd's unfinished defragmentations are called db.tmp.<number>.
 TEMPORARY_SUFFIX: Final = ".tmp.rewrite"
 
@@ -41,7 +39,7 @@ def rewrite_bolt(reader: Source, target: Path, replaced: Mapping[bytes, list[Ite
     """
     names = sorted({*reader.bucket_names(), *replaced})
     try:
-        with open(target, "xb", buffering=WRITE_BUFFER_BYTES, opener=open_private) as file:
+        with open(target, "xb", opener=open_private) as file:
             writer = BoltWriter(file, page_bytes=reader.page_bytes)
             for name in names:
                 writer.add_bucket(name, [replaced[name]] if name in replaced else reader.iterate(name))

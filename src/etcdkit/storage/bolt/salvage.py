@@ -17,7 +17,7 @@ from etcdkit.pb.kv_pb2 import KeyValue
 from etcdkit.storage.backend.salvage.walk import COMPACTED_KEYS, Gap, Take
 from etcdkit.storage.bolt.pages import BRANCH, BUCKET_HEADER, ELEMENT_BYTES, HEADER_BYTES, PAGE_HEADER, BoltError
 from etcdkit.storage.bolt.reader import BoltReader, Item
-from etcdkit.storage.bolt.trees import DEPTH_MAX
+from etcdkit.storage.bolt.trees import DEPTH_MAX, INLINE
 from etcdkit.storage.schema import buckets, meta, records
 from etcdkit.storage.schema.buckets import Bucket
 from etcdkit.storage.schema.recognise import find_bucket, is_valid
@@ -109,7 +109,7 @@ class _TolerantReader(BoltReader):
             yield from self._read_leaf(page, low, high, may_be_empty=not parents)
             return
         page = _correct_count(page, size_count=1)
-        children = self._trees.read_children(number, page, PAGE_HEADER.unpack_from(page)[2])
+        children = self._trees.read_children(number, page)
         keys = [_read_branch_key(page, HEADER_BYTES + at * ELEMENT_BYTES) for at in range(len(children))]
         _check_bounds(keys, low, high)
         for child, (key, next_key) in zip(children, pairwise([*keys, high]), strict=True):
@@ -119,9 +119,10 @@ class _TolerantReader(BoltReader):
                 yield None
 
     def _read_leaf(self, page: bytes, low: bytes, high: bytes | None, *, may_be_empty: bool = True) -> list[Item]:
-        items = self._trees.read_items("a leaf", _correct_count(page, size_count=2))
+        # No error of this method is shown, so the page needs no number.
+        items = self._trees.read_items(INLINE, _correct_count(page, size_count=2))
         if items:
-            self._trees.check_order("a leaf", items, None)
+            self._trees.check_order(INLINE, items, None)
             _check_bounds([key for key, _ in items], low, high)
         elif not may_be_empty:
             raise BoltError("a leaf has lost its elements")

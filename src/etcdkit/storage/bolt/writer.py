@@ -17,7 +17,7 @@ Rules
 
 from collections.abc import Iterable
 from struct import pack
-from typing import BinaryIO
+from typing import BinaryIO, Final
 
 from etcdkit.storage.bolt.pages import (
     BRANCH,
@@ -34,6 +34,9 @@ from etcdkit.storage.bolt.pages import (
 
 type Item = tuple[bytes, bytes]
 
+# Pages are joined and written in pieces of at least this size. So much stays in the processor's cache.
+WRITE_BYTES: Final = 256 * 1024
+
 
 class BoltWriter:
     """Writes one file. Use: add_bucket for each bucket in order, then finish."""
@@ -46,8 +49,9 @@ class BoltWriter:
         self.page_bytes = page_bytes
         self._next_page = 2
         self._buckets: list[Item] = []
-        if file is not None:
-            file.write(metas or bytes(2 * page_bytes))
+        self._zeros = bytes(page_bytes)
+        self._unwritten = [metas or bytes(2 * page_bytes)]
+        self._unwritten_bytes = 2 * page_bytes
 
     def add_bucket(self, name: bytes, chunks: Iterable[list[Item]]) -> None:
         """Write a bucket from lists of items, all in order."""
@@ -70,6 +74,7 @@ class BoltWriter:
         if self.metas and self.metas != metas:
             raise BoltError("the second pass got other items than the first")
         if self._file is not None:
+            self._write(self._file)
             if not self.metas:
                 self._file.seek(0)
                 self._file.write(metas)
@@ -83,9 +88,17 @@ class BoltWriter:
         number = self._next_page
         self._next_page += pages
         if self._file is not None:
-            header = PAGE_HEADER.pack(number, flags, count, pages - 1)
-            self._file.write(b"".join([header, *parts, bytes(pages * self.page_bytes - size)]))
+            self._unwritten.append(PAGE_HEADER.pack(number, flags, count, pages - 1))
+            self._unwritten.extend(parts)
+            self._unwritten.append(self._zeros[: pages * self.page_bytes - size])
+            self._unwritten_bytes += pages * self.page_bytes
+            if self._unwritten_bytes >= WRITE_BYTES:
+                self._write(self._file)
         return number
+
+    def _write(self, file: BinaryIO) -> None:
+        file.write(b"".join(self._unwritten))
+        self._unwritten, self._unwritten_bytes = [], 0
 
 
 class _Tree:
@@ -118,8 +131,8 @@ class _Tree:
     def finish_bucket(self) -> bytes:
         """Write the remaining items; return the bucket's value in the root."""
         if not self._branches and self._bytes <= self._writer.page_bytes // 4:
-            page = PAGE_HEADER.pack(0, LEAF, len(self._parts) // 2, 0) + b"".join(self._encode_leaf())
-            return BUCKET_HEADER.pack(0, 0) + page
+            header = PAGE_HEADER.pack(0, LEAF, len(self._parts) // 2, 0)
+            return b"".join([BUCKET_HEADER.pack(0, 0), header, self._encode_table(), *self._parts])
         return BUCKET_HEADER.pack(self.finish_root(), 0)
 
     def finish_root(self) -> int:
@@ -139,9 +152,10 @@ class _Tree:
         return self._branches[level + 1]
 
     def _write_leaf(self) -> None:
-        content = [] if self._writer.is_counting else self._encode_leaf()
-        number = self._writer.write_page(LEAF, len(self._parts) // 2, self._bytes, content)
-        first_key = self._parts[0] if self._parts else b""
+        count, first_key = len(self._parts) // 2, self._parts[0] if self._parts else b""
+        if not self._writer.is_counting:
+            self._parts.insert(0, self._encode_table())
+        number = self._writer.write_page(LEAF, count, self._bytes, self._parts)
         self._parts = []
         self._bytes = HEADER_BYTES
         if not self._branches:
@@ -155,7 +169,7 @@ class _Tree:
             self._add_above(level)
             self._rise(level + 1, *full)
 
-    def _encode_leaf(self) -> list[bytes]:
+    def _encode_table(self) -> bytes:
         parts = self._parts
         numbers = [self._element_flags] * (2 * len(parts))  # of each item: flags, position, key size, value size
         position = len(parts) // 2 * ELEMENT_BYTES
@@ -165,7 +179,7 @@ class _Tree:
             numbers[2 * at + 2] = key_bytes
             numbers[2 * at + 3] = value_bytes
             position += key_bytes + value_bytes - ELEMENT_BYTES
-        return [pack(f"<{len(numbers)}I", *numbers), *parts]
+        return pack(f"<{len(numbers)}I", *numbers)
 
 
 class _Level:

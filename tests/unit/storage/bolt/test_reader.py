@@ -1,5 +1,6 @@
 """Damaged files: the reader gives what is there or says BoltError; it never crashes and never runs for ever."""
 
+import os
 import random
 from pathlib import Path
 from struct import pack_into
@@ -40,6 +41,25 @@ def first_branch(data: bytes) -> int:
     return next(
         number for number in range(2, len(data) // PAGE) if PAGE_HEADER.unpack_from(data, number * PAGE)[1] == BRANCH
     )
+
+
+@pytest.mark.parametrize("value_bytes", [10, 400, 1300, 70_000])
+def test_pages_that_follow_each_other_are_read_together(tmp_path, monkeypatch, value_bytes):
+    chance, path, sizes, pread = random.Random(1), tmp_path / "large.db", [], os.pread
+    items = [(b"%06d" % number, chance.randbytes(value_bytes)) for number in range(1_000_000 // (value_bytes + 20))]
+    with open(path, "wb") as file:
+        writer = BoltWriter(file)
+        writer.add_bucket(b"key", [items])
+        size = writer.finish()
+    monkeypatch.setattr(os, "pread", lambda descriptor, count, at: sizes.append(count) or pread(descriptor, count, at))
+
+    with BoltReader(path) as reader:
+        chunks = list(reader.iterate(b"key"))
+
+    assert [item for chunk in chunks for item in chunk] == items
+    assert all(chunks) and len(chunks) > 10
+    assert len(sizes) < size / PAGE_BYTES_DEFAULT / 4
+    assert sum(sizes) < 2.2 * size
 
 
 def test_the_good_file_is_good(tmp_path: Path, good: bytes) -> None:
