@@ -86,15 +86,15 @@ def with_restored_id(planned: NewCluster, source: Source, v2store: V2Store) -> N
 
 def _encode_items(bucket: int, items: list[Item], heads: dict[int, bytes]) -> bytes:
     """`heads` is a cache for one bucket: sizes repeat, and formatting them would take most of an item's time."""
-    parts: list[bytes] = []
-    for key, value in items:
+    parts = [b""] * (3 * len(items))
+    for index, (key, value) in enumerate(items):
         sizes = len(key) << 32 | len(value)
         head = heads.get(sizes)
         if head is None:
             head = heads[sizes] = b"%d %d %d " % (bucket, len(key), len(value))
-        parts.append(head)
-        parts.append(key)
-        parts.append(value)
+        parts[3 * index] = head
+        parts[3 * index + 1] = key
+        parts[3 * index + 2] = value
     return b"".join(parts)
 
 

@@ -10,7 +10,7 @@ Rules
 import os
 from collections.abc import Iterator
 from struct import unpack_from
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 from etcdkit.storage.bolt.pages import (
     BRANCH,
@@ -21,6 +21,9 @@ from etcdkit.storage.bolt.pages import (
     BoltError,
     Meta,
 )
+
+if TYPE_CHECKING:  # only mypyc needs it
+    from mypy_extensions import i64
 
 type Item = tuple[bytes, bytes]
 
@@ -151,20 +154,18 @@ class Trees:
             raise self.error_at(number, f"not a leaf of {count} elements (flags {flags:#x}, {size} bytes)")
         if not count and any(page[HEADER_BYTES : HEADER_BYTES + ELEMENT_BYTES]):
             raise self.error_at(number, "a leaf without elements has a table of them")
-        # Of each element: flags, position, key size, value size.
-        numbers: tuple[int, ...] = unpack_from(f"<{4 * count}I", page, HEADER_BYTES)
         items: list[Item] = []
         for index in range(count):
-            at = 4 * index
-            start = HEADER_BYTES + index * ELEMENT_BYTES + numbers[at + 1]
+            at = HEADER_BYTES + index * ELEMENT_BYTES  # of its flags, position, key size and value size
+            start = at + _read_u32(page, at + 4)
             if start != end:
                 raise self.error_at(number, f"element {index} begins at {start} instead of {end}")
-            middle = start + numbers[at + 2]
-            end = middle + numbers[at + 3]
+            middle = start + _read_u32(page, at + 8)
+            end = middle + _read_u32(page, at + 12)
             if end > size:
                 raise self.error_at(number, f"element {index} ends at {end} of {size} bytes")
-            if numbers[at] and not has_buckets:
-                raise self.error_at(number, f"element {index} has flags {numbers[at]:#x}")
+            if _read_u32(page, at) and not has_buckets:
+                raise self.error_at(number, f"element {index} has flags {_read_u32(page, at):#x}")
             items.append((page[start:middle], page[middle:end]))
         return items
 
@@ -187,12 +188,16 @@ def read_element_flags(page: bytes, index: int) -> int:
 
 
 def _read_u16(page: bytes, at: int) -> int:
-    """Compiled, this makes no object, unlike `struct`."""
     return page[at] | page[at + 1] << 8
 
 
-def _read_u32(page: bytes, at: int) -> int:
-    return _read_u16(page, at) | _read_u16(page, at + 2) << 16
+def _read_u32(page: bytes, at: i64) -> int:
+    """Compiled, this works on machine words. `struct` would make an object of each number."""
+    first: i64 = page[at]
+    second: i64 = page[at + 1]
+    third: i64 = page[at + 2]
+    fourth: i64 = page[at + 3]
+    return first | second << 8 | third << 16 | fourth << 24
 
 
 def read_at(path: str, descriptor: int, offset: int, size: int) -> bytes:
