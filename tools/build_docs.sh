@@ -17,4 +17,5 @@ fi
 
 # Ruff, which lays out the signatures, is looked for on the PATH. With --quiet, --strict would miss all warnings.
 PATH="$PWD/$tools/bin:$PATH" NO_MKDOCS_2_WARNING=1 mkdocs build --strict "$@"
-echo "built: build/site/index.html"
+# Opened as files, the pages have no search, and their links lead to folders.
+echo "built: build/site. To read it: python3 -m http.server --bind 127.0.0.1 --directory build/site"

@@ -118,7 +118,7 @@ def page_text() -> str:
     for title, sections in TABLES.items():
         flags = [flag for section in sections for flag in FLAGS if flag.section == section and flag.kind != "ignored"]
         rows = [_row(flag) for flag in flags if not _is_old_name(flag) and flag.config_field not in GATE_FIELDS]
-        parts.append(f"\n## {title}\n\n| flag | default | |\n| --- | --- | --- |\n" + "".join(rows))
+        parts.append(f"\n## {title}\n\n| flag | default | meaning |\n| --- | --- | --- |\n" + "".join(rows))
     ignored = ", ".join(f"`--{flag.name}`" for flag in FLAGS if flag.kind == "ignored")
     parts.append(f"\nAs in etcd, these flags of etcd 0.4 are accepted and ignored: {ignored}.\n")
     return "".join([*parts, GATES_INTRODUCTION, *map(_gate_row, GATES)])
