@@ -29,6 +29,10 @@ const (
 	requestsPerSecondMax = 200
 )
 
+// The log in memory is cut after so many entries. The suite waits until a follower lags by the snapshot count plus the
+// catch-up entries. So with a smaller snapshot count, the follower may not need a snapshot.
+const logCutEntries = 100
+
 var (
 	// The faults that make a follower install a snapshot.
 	snapshotFaults = []failpoint.Failpoint{
@@ -98,8 +102,7 @@ func drawScenario(t *testing.T, fault failpoint.Failpoint) scenarios.TestScenari
 	}
 	switch {
 	case slices.Contains(snapshotFaults, fault):
-		// The suite waits for a lag of their sum. Only then is the log certainly cut, which happens every 100 entries.
-		server.SnapshotCount, server.SnapshotCatchUpEntries = 100, 100
+		server.SnapshotCount, server.SnapshotCatchUpEntries = logCutEntries, logCutEntries
 	case slices.Contains(sendFaults, fault):
 		// The chosen member must keep its role until the strike.
 		server.TickMs, server.ElectionMs = 100, 2000
@@ -142,7 +145,7 @@ func checkStrike(t *testing.T, fault failpoint.Failpoint, strikes string, cluste
 	if isFailpoint := strings.Contains(fault.Name(), "="); isFailpoint {
 		recorded, _ := os.ReadFile(strikes)
 		require.Contains(t, string(recorded), fault.Name(), "the failpoint did not strike")
-	} else if fault == failpoint.BlackholeUntilSnapshot {
+	} else if fault == failpoint.BlackholeUntilSnapshot && cluster.Cfg.ServerConfig.SnapshotCount >= logCutEntries {
 		require.NotEmpty(t, findLogged(cluster, "applying snapshot"), "no member needed a snapshot")
 	}
 }
