@@ -165,8 +165,12 @@ class PeerServer:
 
 
 def _is_from_browser(request: RequestHead) -> bool:
-    """After DNS rebinding, a page's GET has no Origin, and could open a stream. No member calls itself Mozilla."""
-    return "origin" in request.headers or request.headers.get("user-agent", "").startswith("Mozilla/")
+    """After DNS rebinding, a page's GET has no Origin, and could open a stream.
+
+    Firefox lets a page replace User-Agent, but no browser lets it remove Accept-Language. No member sends these.
+    """
+    headers = request.headers
+    return "origin" in headers or "accept-language" in headers or headers.get("user-agent", "").startswith("Mozilla/")
 
 
 def _split_stream_path(path: str) -> tuple[StreamKind | None, str]:
