@@ -10,6 +10,7 @@ from collections import deque
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack
 from dataclasses import replace
+from itertools import product
 from pathlib import Path
 from typing import Any, Final
 
@@ -41,8 +42,9 @@ def main(arguments: list[str]) -> int:
     print(f"{shape}\n\n{report.heading()}", flush=True)
     results, begin = [], time.monotonic()
     try:
-        for table in tables:
-            for result in measure_table(table, shape, options):
+        # The rows with a peer come first, so a run that is interrupted near its end has the whole mean.
+        for has_peer, table in product((True, False), tables):
+            for result in measure_table([row for row in table if bool(row.peers) == has_peer], shape, options):
                 results.append(result)
                 print(report.row_line(result), flush=True)
     except KeyboardInterrupt:
@@ -63,11 +65,17 @@ def measure_table(rows: Sequence[Row[Any]], shape: Shape, options: argparse.Name
         with tempfile.TemporaryDirectory(prefix="sweep-", dir=options.dir) as folder, ExitStack() as stack:
             lab = Lab(Path(folder), options.ours.absolute(), stack)
             while waiting:
-                result = measure(waiting.popleft(), lab, shape, 1 if options.quick else options.turns)
+                row = waiting.popleft()
+                result = measure(row, lab, shape, _count_turns(row, options))
                 if result.failure or not waiting:
                     yield _close(stack, result)
                     break
                 yield result
+
+
+def _count_turns(row: Row[Any], options: argparse.Namespace) -> int:
+    """A row without a peer shows only its growth, so it can be less exact."""
+    return 1 if options.quick else max(options.turns - (not row.peers), 1)
 
 
 def _close(stack: ExitStack, last: Result) -> Result:
@@ -92,7 +100,9 @@ def parse(arguments: list[str]) -> argparse.Namespace:
         metavar="FOLDER",
         help="the folder with python, etcd, etcdctl and etcdutl of another installation",
     )
-    parser.add_argument("--turns", type=positive, default=TURNS_DEFAULT, metavar="N", help="of each row; default 3")
+    parser.add_argument(
+        "--turns", type=positive, default=TURNS_DEFAULT, metavar="N", help="of a row with a peer; default 3"
+    )
     parser.add_argument("--scale", type=positive, default=1, metavar="N", help="multiplies all sizes; default 1")
     parser.add_argument("--quick", action="store_true", help="one turn of a fiftieth: shows that it works, no more")
     parser.add_argument("--dir", metavar="FOLDER", help="where to make the temporary folder; a real disk, not a tmpfs")

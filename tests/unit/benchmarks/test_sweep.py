@@ -135,6 +135,22 @@ def test_a_whole_sweep_writes_its_pages(tmp_path):
     assert (tmp_path / "benchmarks/SWEEP.md").read_text().count("\n| ") == len(ROWS) + 2
 
 
+def test_rows_without_a_peer_come_last_and_take_a_turn_less(monkeypatch):
+    turns = []
+
+    def note(case):
+        turns.append((case.row_name, case.side, case.is_large))
+        return 1
+
+    compared = replace(costing(note, Cost.START), name="compared")
+    monkeypatch.setattr(sweep, "TABLES", [[replace(compared, name="alone", peers=NO_PEER)], [compared]])
+    monkeypatch.setattr(sweep.signal, "signal", lambda *arguments: None)
+
+    assert main([]) == 0
+    # Each has a warm-up, too.
+    assert [name for name, side, is_large in turns if side == OURS and is_large] == ["compared"] * 4 + ["alone"] * 3
+
+
 def test_a_failed_row_costs_no_other_result(monkeypatch, capsys):
     @contextmanager
     def start_server():
