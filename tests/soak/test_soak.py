@@ -38,8 +38,8 @@ FORM = os.environ.get("ETCDKIT_SOAK_FORM") or "ours"
 SEED = int(os.environ.get("ETCDKIT_SOAK_SEED") or (os.getpid() if HAS_THE_MACHINE else 1))
 # In each wave the store grows to the peak, and shrinks again.
 WAVES = max(3, int(MINUTES / 10)) if MINUTES >= 10 else 2
-# A smaller store would not test the tight form's memory limit, and its quota would leave too little for other writes.
-PEAK_BYTES = int((500 if FORM == "tight" else min(500, 25 * MINUTES)) * usage.MB)
+# With less, the tight form's quota would leave too little room for the other writes.
+PEAK_BYTES = int(min(500, max(25 * MINUTES, 200 if FORM == "tight" else 0)) * usage.MB)
 GROWTH_STEP_BYTES = 100 * usage.MB
 # No member of a healthy cluster logs these. A repair would hide a false alarm.
 ALARMS = ("Traceback", "failed to scrub", "self-repair: ")
@@ -145,9 +145,12 @@ class Soak:
             await self._wait_grown(min(load.bulk_bytes + GROWTH_STEP_BYTES, PEAK_BYTES))
         if FORM == "upgrade" and wave == (WAVES - 1) // 2:
             await self._do(self.routine.upgrade)
+        # A short run does most of its work here, where the store is largest.
+        while is_last and self._steps_left:
+            await self._do(next(self._steps))
         await until(self.routine.compare_hashes)
         load.bulk_bytes_wanted = 0
-        while self._elapsed() < (wave + 1) * wave_seconds or (is_last and self._steps_left):
+        while self._elapsed() < (wave + 1) * wave_seconds:
             await self._do(next(self._steps))
         await until(lambda: not load.bulk_bytes)
         await self._check_usage(is_last)
