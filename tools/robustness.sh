@@ -44,6 +44,8 @@ build_suite() {
   replace robustness/failpoint/failpoint.go 'triggerTimeout = time.Minute' 'triggerTimeout = 3 * time.Minute'
   # If this compaction times out, the suite leaves it out of the history, although it may take effect.
   replace robustness/failpoint/trigger.go 'WithTimeout\(ctx, time.Second\)' 'WithTimeout(ctx, triggerTimeout)'
+  # A cancelled watch does not end while its member is down. So the suite would hang if a member fails to start again.
+  replace robustness/client/watch.go 'c.RequestProgress\(ctx\)' 'if closing { continue resetWatch }; &'
   # The module expects its siblings beside it, as in etcd's repository. The suite does not use the cache module.
   for sibling in $(awk '$2 == "=>" && $3 ~ /^\.\./ && $3 != "../pkg" { print $1 }' go.mod); do
     go mod edit -dropreplace="$sibling"
