@@ -7,6 +7,7 @@ Upstream: Go's net/http (Request.ParseForm), net/url (ParseQuery), mime (ParseMe
 """
 
 import re
+from binascii import a2b_qp
 from typing import Final
 
 from etcdkit.base.go.text import quote
@@ -21,10 +22,10 @@ _TOKEN: Final = r"[!#$%&'*+\-.^_`|~0-9A-Za-z]+"
 _MEDIA_TYPE: Final = re.compile(rf"({_TOKEN})(?:(/)({_TOKEN})?)?(.*)", re.DOTALL)
 _MEDIA_PARAMETER: Final = re.compile(rf'\s*;\s*({_TOKEN})\s*=\s*(?:{_TOKEN}|"(?:[^"\\\r\n]|\\.)*")')
 
-# `in` is ten times as fast for the number of a byte as for a byte string.
-_PERCENT: Final = 0x25
-_PLUS: Final = 0x2B
-_SEMICOLON: Final = 0x3B
+# URL escapes are those of quoted-printable, with `%` for `=`. A body may have a million: urllib would take a second.
+_TO_QUOTED_PRINTABLE: Final = bytes.maketrans(b"+%", b" =")
+# What has a meaning only in quoted-printable.
+_LITERALS: Final = ((b"=", b"%3D"), (b"\r", b"%0D"), (b"\n", b"%0A"))
 
 type Form = dict[str, str]
 
@@ -50,26 +51,31 @@ def _parse_query(text: bytes, form: Form) -> None:
     if len(parts) > PARAMETERS_MAX:
         raise FormError("number of URL query parameters exceeded limit")
     for part in parts:
-        if _SEMICOLON in part:
+        if b";" in part:
             error = "invalid semicolon separator in query"
         elif part:
             name, _, value = part.partition(b"=")
-            bad = (_BAD_ESCAPE.search(name) or _BAD_ESCAPE.search(value)) if _PERCENT in part else None
-            if bad is None:
+            try:
                 form.setdefault(_unescape(name), _unescape(value))
-            elif not error:
-                error = f"invalid URL escape {quote(bad.string[bad.start() : bad.start() + 3], hex_delete=True)}"
+            except FormError as bad_escape:
+                error = error or str(bad_escape)
     if error:
         raise FormError(error)
 
 
 def _unescape(text: bytes) -> str:
-    if _PLUS in text:
-        text = text.replace(b"+", b" ")
-    if _PERCENT in text:
-        # All escapes are valid here. urllib's unquote takes a second for the million that a body may have.
-        text = text.replace(b"\\", b"\\\\").replace(b"%", b"\\x").decode("unicode_escape").encode("latin-1")
-    return text.decode("utf-8", "surrogateescape")
+    """Raise FormError for the first invalid escape."""
+    escaped = text
+    for literal, escape in _LITERALS:
+        if literal in escaped:
+            escaped = escaped.replace(literal, escape)
+    decoded = a2b_qp(escaped.translate(_TO_QUOTED_PRINTABLE))
+    # A valid escape makes the text two bytes shorter, and an invalid one less.
+    if len(decoded) != len(escaped) - 2 * escaped.count(b"%"):
+        bad = _BAD_ESCAPE.search(text)
+        assert bad is not None
+        raise FormError(f"invalid URL escape {quote(text[bad.start() : bad.start() + 3], hex_delete=True)}")
+    return decoded.decode("utf-8", "surrogateescape")
 
 
 def _parse_media_type(content_type: str) -> str:

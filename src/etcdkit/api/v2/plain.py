@@ -86,8 +86,8 @@ class PlainKeys:
             sent = reply.send(outcome.status, self._fields + outcome.fields, outcome.body)
             # Not cached: responses with a `ttl`, which counts down, and those whose Host is allowed only on this
             # connection.
-            is_lasting = request.method == "GET" and outcome.status == 200 and b'"ttl":' not in sent
-            if is_lasting and is_host_allowed and not request.query and len(sent) <= REMEMBERED_BYTES_MAX:
+            is_small_get = request.method == "GET" and not request.query and len(sent) <= REMEMBERED_BYTES_MAX
+            if is_small_get and outcome.status == 200 and is_host_allowed and b'"ttl":' not in sent:
                 request.answer = PlainAnswer(self._state(), sent)
         return True
 

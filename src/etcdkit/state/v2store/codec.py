@@ -116,7 +116,15 @@ def _escape_specials(text: str) -> str:
     for character, escape in _ESCAPES.items():  # no work in Python for each character: there may be millions
         if character in text:
             text = text.replace(character, escape)
-    return text if text.isascii() else _SURROGATE.sub(r"\\ufffd", text)
+    return text if text.isascii() else _replace_surrogates(text)
+
+
+def _replace_surrogates(text: str) -> str:
+    try:
+        text.encode()  # several times as fast as a search
+    except UnicodeEncodeError:
+        return _SURROGATE.sub(r"\\ufffd", text)
+    return text
 
 
 def encode_time(unix_ns: int) -> str:
@@ -124,9 +132,9 @@ def encode_time(unix_ns: int) -> str:
     if not unix_ns:
         return _ZERO_TIME
     seconds, nanoseconds = divmod(unix_ns, _NS_PER_SECOND)
-    moment = _EPOCH + datetime.timedelta(seconds=seconds)
+    moment = _EPOCH + datetime.timedelta(0, seconds)
     fraction = f".{nanoseconds:09d}".rstrip("0") if nanoseconds else ""
-    return f"{moment:%Y-%m-%dT%H:%M:%S}{fraction}Z"
+    return f"{moment.isoformat().removesuffix('+00:00')}{fraction}Z"
 
 
 def decode_time(text: str) -> int:

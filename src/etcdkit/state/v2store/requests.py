@@ -66,65 +66,36 @@ class RequestV2:
         self.refresh: bool | None = None
 
     def encode(self, request_id: int) -> bytes:
-        """Return the data of a log entry: the same bytes as a Go member's."""
-        method, path, value = self.method.encode(), encode_text(self.path), encode_text(self.value)
-        return b"".join(
-            (
-                b"\x08",
-                encode_varint(request_id),
-                b"\x12",
-                encode_varint(len(method)),
-                method,
-                b"\x1a",
-                encode_varint(len(path)),
-                path,
-                b"\x22",
-                encode_varint(len(value)),
-                value,
-                self._encode_options() if self._has_options() else _NO_OPTIONS,
-            )
+        """Return the data of a log entry. A Go member writes the same: all fields, except two that may be unset."""
+        fields = (
+            _encode_number(1, request_id),
+            _encode_string(2, self.method),
+            _encode_string(3, self.path),
+            _encode_string(4, self.value),
+            _encode_number(5, self.is_dir),
+            _encode_string(6, self.prev_value),
+            _encode_number(7, self.prev_index),
+            b"" if self.prev_exist is None else _encode_number(8, self.prev_exist),
+            _encode_number(9, self.expire_ns),
+            _encode_number(10, self.is_wait),
+            _encode_number(11, self.since_index),
+            _encode_number(12, self.is_recursive),
+            _encode_number(13, self.is_sorted),
+            _encode_number(14, self.is_quorum),
+            _encode_number(15, self.time_ns),
+            _encode_number(16, self.is_stream),
+            b"" if self.refresh is None else _encode_number(17, self.refresh),
         )
-
-    def _has_options(self) -> bool:
-        return bool(
-            self.is_dir
-            or self.prev_value
-            or self.prev_index
-            or self.prev_exist is not None
-            or self.expire_ns
-            or self.is_wait
-            or self.since_index
-            or self.is_recursive
-            or self.is_sorted
-            or self.is_quorum
-            or self.time_ns
-            or self.is_stream
-            or self.refresh is not None
-        )
-
-    def _encode_options(self) -> bytes:
-        """Return the fields after the value. A Go member writes all of them, except the two that may be unset."""
-        message = etcdserver_pb2.Request(
-            Dir=self.is_dir,
-            PrevValue=encode_text(self.prev_value),
-            PrevIndex=self.prev_index,
-            Expiration=self.expire_ns,
-            Wait=self.is_wait,
-            Since=self.since_index,
-            Recursive=self.is_recursive,
-            Sorted=self.is_sorted,
-            Quorum=self.is_quorum,
-            Time=self.time_ns,
-            Stream=self.is_stream,
-        )
-        if self.prev_exist is not None:
-            message.PrevExist = self.prev_exist
-        if self.refresh is not None:
-            message.Refresh = self.refresh
-        return message.SerializeToString()
+        return b"".join(fields)
 
 
-_NO_OPTIONS: Final = RequestV2("")._encode_options()
+def _encode_number(field: int, number: int) -> bytes:
+    return encode_varint(field << 3) + encode_varint(number)
+
+
+def _encode_string(field: int, text: str) -> bytes:
+    data = encode_text(text)
+    return b"%b%b%b" % (encode_varint(field << 3 | 2), encode_varint(len(data)), data)
 
 
 def read_request(message: etcdserver_pb2.Request) -> RequestV2:

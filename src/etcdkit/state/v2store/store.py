@@ -349,23 +349,26 @@ class V2Store:
 
     def _find(self, path: str) -> Node:
         """Return the node at a clean path. Raise V2Error with the first part that is missing or not a directory."""
+        node, missing = self._find_nearest(path)
+        if missing:
+            raise V2Error(KEY_NOT_FOUND, posixpath.join(node.path, missing), self.current_index)
+        return node
+
+    def _find_or_none(self, path: str) -> Node | None:
+        node, missing = self._find_nearest(path)
+        return None if missing else node
+
+    def _find_nearest(self, path: str) -> tuple[Node, str]:
+        """Return the last node of a clean path that exists, and the name that it lacks, if any. Raise V2Error."""
         node = self.root
         for name in _split_path(path):
             if node.children is None:
                 raise V2Error(NOT_DIR, node.path, self.current_index)
             child = node.children.get(name)
             if child is None:
-                raise V2Error(KEY_NOT_FOUND, posixpath.join(node.path, name), self.current_index)
+                return node, name
             node = child
-        return node
-
-    def _find_or_none(self, path: str) -> Node | None:
-        try:
-            return self._find(path)
-        except V2Error as error:
-            if error.code == KEY_NOT_FOUND:
-                return None
-            raise
+        return node, ""
 
     def _find_compared(self, path: str, *, prev_value: str, prev_index: int) -> Node:
         node = self._find(path)
@@ -469,7 +472,7 @@ class V2Store:
         if node.parent is not None:
             self._keep(node.parent)
         removed = node.detach()
-        self.size_bytes -= sum(map(Node.size, removed))
+        self.size_bytes -= sum([each.size() for each in removed])
         return removed
 
     def _notify(self, event: V2Event, is_refresh: bool = False, removed: Sequence[Node] = ()) -> V2Event:

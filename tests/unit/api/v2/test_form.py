@@ -1,3 +1,7 @@
+import random
+import re
+from urllib.parse import unquote_to_bytes
+
 import pytest
 
 from etcdkit.api.v2.form import FORM_TYPE, FormError, parse_form
@@ -45,3 +49,16 @@ def test_parameters_are_counted_first_as_in_go():
 
 def test_backslashes_and_raw_bytes_beside_escapes_stay_as_they_are():
     assert parse_form("GET", "a=\\n\\%41%5Cx41%2541é\\".encode(), "", b"") == {"a": "\\n\\A\\x41%41é\\"}
+
+
+def test_random_values_are_decoded_as_by_urllib_unless_an_escape_is_invalid():
+    rng = random.Random(1)
+    pieces = [b"%", b"=", b"+", b"\r", b"\n", b" ", b"_", b"3", b"d", b"g", b"%3D", b"%0a", b"%25", b"%ff", b"\xc3"]
+    for _ in range(3000):
+        value = b"".join(rng.choices(pieces, k=rng.randrange(6)))
+        if re.search(rb"%(?![0-9a-fA-F]{2})", value):
+            with pytest.raises(FormError, match="invalid URL escape"):
+                parse_form("PUT", b"", FORM_TYPE, b"a=" + value)
+        else:
+            expected = unquote_to_bytes(value.replace(b"+", b" ")).decode("utf-8", "surrogateescape")
+            assert parse_form("PUT", b"", FORM_TYPE, b"a=" + value) == {"a": expected}
