@@ -7,7 +7,6 @@ from etcdkit.api.traffic.traffic import Traffic
 from etcdkit.base.errors import Stopped
 from etcdkit.base.ids import format_id
 from etcdkit.embed.traffic import refresh_traffic
-from etcdkit.pb import rpc_pb2
 from etcdkit.server.metrics.families import FAMILIES
 from etcdkit.server.metrics.readers import refresh
 from etcdkit.server.metrics.source import HealthCounts
@@ -56,7 +55,7 @@ class ServerOps:
 
     async def check_read(self, *, serializable: bool) -> None:
         if serializable:
-            self._server.store.range(rpc_pb2.RangeRequest(key=b"\0"))
+            self._server.store.get(b"\0")
         elif not self._is_serving():
             raise Stopped  # a member that drains is alive, but not ready
         else:

@@ -21,6 +21,7 @@ from etcdkit.base.ids import NO_MEMBER, format_id
 from etcdkit.base.log import log_debug, log_warn
 
 KNOWN_ALARMS = ("NOSPACE", "CORRUPT")
+_HEALTHY = Response('{"health":"true","reason":""}', headers={"Content-Type": "text/plain; charset=utf-8"})
 
 
 class HealthEndpoint:
@@ -34,14 +35,14 @@ class HealthEndpoint:
             return error_response(METHOD_NOT_ALLOWED_TEXT, 405, {"Allow": "GET"})
         query = parse_query(request.scope["query_string"])
         reason = await self._find_fault(query.excluded, is_serializable=query.is_serializable)
-        body = f'{{"health":"{"false" if reason else "true"}","reason":{json.dumps(reason)}}}'
         if reason:
+            body = f'{{"health":"false","reason":{json.dumps(reason)}}}'
             self._source.health.failures += 1
             log_warn(self._log, "/health error", output=body, status_code=503)
             return error_response(body, 503)
         self._source.health.success += 1
         log_debug(self._log, "/health OK", status_code=200)
-        return Response(body, headers={"Content-Type": "text/plain; charset=utf-8"})
+        return _HEALTHY
 
     async def _find_fault(self, excluded: frozenset[str], *, is_serializable: bool) -> str:
         """Return what is wrong, or an empty text."""

@@ -30,6 +30,9 @@ NON_LEARNER: Final = "non_learner"
 LIVEZ_CHECKS: Final = (SERIALIZABLE_READ,)
 READYZ_CHECKS: Final = (DATA_CORRUPTION, SERIALIZABLE_READ, LINEARIZABLE_READ, NON_LEARNER)
 
+_OK_TEXT: Final = "ok\n"
+_OK: Final = text_response(_OK_TEXT)
+
 
 class ProbeEndpoint:
     """One of the two endpoints, or one check of it."""
@@ -57,8 +60,7 @@ class ProbeEndpoint:
             log_error(self._log, "Health check error", path=path, reason=report, status_code=503)
             return error_response(report, 503)
         log_debug(self._log, "Health check OK", path=path, reason=report, status_code=200)
-        body = (report if query.is_verbose else "") + "ok\n"
-        return text_response(body)
+        return text_response(report + _OK_TEXT) if query.is_verbose else _OK
 
     def _wanted(self, path: str, excluded: frozenset[str]) -> list[str]:
         # A path with a check's name runs this check, even if it is excluded.

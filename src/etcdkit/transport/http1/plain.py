@@ -2,8 +2,8 @@
 
     bytes read = one whole plain request  ->  HttpRequest  ->  PlainService of the path  ->  PlainReply  ->  one write
 
-All other requests go through server.py and the application: a body in pieces or of unknown length, escapes in the
-path, two requests in one read, a long head, header fields that change what the connection does.
+All other requests go through server.py and the application: a body that is slow or of unknown length, escapes in
+the path, two requests in one read, a long head, header fields that change what the connection does.
 
 Clients send the same headers with each request, and many repeat whole requests. So parsed headers and requests are
 cached; the service may store its answer with a cached request.
@@ -117,9 +117,10 @@ class PlainReader:
         )
 
     def count_missing_bytes(self, data: bytes) -> int:
-        """Return the length of the body, if `data` is just a plain head that `read` has seen; else 0."""
-        head = self._heads.get(data) if len(data) <= _HEAD_BYTES_MAX else None
-        return 0 if head is None else head.body_bytes
+        """Return how much of its body `data` lacks, if it has a plain head that `read` has seen; else 0."""
+        end = data.find(b"\r\n\r\n", 0, _HEAD_BYTES_MAX) + 4
+        head = self._heads.get(data[:end])
+        return 0 if head is None else max(end + head.body_bytes - len(data), 0)
 
     def _read_head(self, data: bytes) -> _Head | None:
         line = _FIRST_LINE.match(data)

@@ -27,10 +27,13 @@ _find_bad_in_value: Final = re.compile(rb"[\x00-\x08\x0a-\x1f\x7f]").search
 
 
 @lru_cache(maxsize=128)
-def _format_name(name: bytes) -> bytes:
+def _format_field(name: bytes, value: bytes) -> bytes:
+    """Return a header line. Most of them are the same in each response."""
+    if _find_bad_in_value(value):
+        raise RuntimeError("invalid value of an HTTP header")
     if _find_bad_in_name(name):
         raise RuntimeError("invalid name of an HTTP header")
-    return (name.title() if _WORDS.fullmatch(name) else name.lower()) + b": "
+    return b"%b: %b\r\n" % (name.title() if _WORDS.fullmatch(name) else name.lower(), value)
 
 
 class ResponseWriter:
@@ -72,16 +75,14 @@ class ResponseWriter:
         parts = [_STATUS_LINES[status]]
         has_close = False
         for name, value in headers:
-            if _find_bad_in_value(value):
-                raise RuntimeError("invalid value of an HTTP header")
-            label: bytes = _format_name(name)
-            if label == b"Content-Length: ":
+            line: bytes = _format_field(name, value)
+            if line.startswith(b"Content-Length: "):
                 self._bytes_left = int(value)
-            elif label == b"Transfer-Encoding: ":
+            elif line.startswith(b"Transfer-Encoding: "):
                 continue  # it is chosen below
-            elif label == b"Connection: " and b"close" in [token.strip() for token in value.lower().split(b",")]:
-                has_close = True
-            parts += [label, value, b"\r\n"]
+            elif line.startswith(b"Connection: "):
+                has_close = has_close or b"close" in [token.strip() for token in value.lower().split(b",")]
+            parts.append(line)
         parts.append(date_line())
         if has_close or self._is_last():
             self._cycle.keep_alive = False

@@ -32,13 +32,14 @@ from typing import Any, Final, cast
 
 import httptools
 from uvicorn import Config
+from uvicorn.protocols.http.flow_control import HIGH_WATER_LIMIT, FlowControl
 from uvicorn.protocols.http.httptools_impl import HttpToolsProtocol, RequestResponseCycle
 from uvicorn.server import ServerState
 
 from etcdkit.base.host import socket_options
 from etcdkit.base.invariant import change_state
 from etcdkit.transport.flow.budget import Budget
-from etcdkit.transport.flow.http import SMALL_BODY_BYTES, STATE_KEY, HttpFlow, run_charged
+from etcdkit.transport.flow.http import STATE_KEY, HttpFlow, run_charged
 from etcdkit.transport.gil import yield_to_threads
 from etcdkit.transport.http1.deadline import Deadline
 from etcdkit.transport.http1.gathered import GATHERED_BYTES_MAX, Gathered
@@ -65,8 +66,10 @@ PARSE_SECONDS_MAX: Final = 0.0005
 KEEP_ALIVE_SECONDS: Final = 300
 # How long a client that has shut down its sending side may wait for the next part of its response.
 HALF_CLOSED_SECONDS: Final = 1.0
-# Python's clients send a head and its body in two writes. A plain head waits this long for a small body.
+# Python's clients send a head and its body in two writes, and networks divide bodies. A plain head waits this long.
 BODY_WAIT_SECONDS: Final = 0.05
+# Only a request of at most this size waits: uvicorn, too, buffers so much before the application has asked for memory.
+HELD_BYTES_MAX: Final = HIGH_WATER_LIMIT
 
 _ERROR_RESPONSES: Final = {
     400: b"HTTP/1.1 400 Bad Request\r\nConnection: close\r\nContent-Length: 15\r\n\r\n400 Bad Request",
@@ -205,6 +208,11 @@ def _make_websocket(**settings: Any) -> asyncio.Protocol:
     return WebSocket(**settings)
 
 
+def _find_host_and_port(address: object) -> tuple[str, int] | None:
+    """A unix socket has none."""
+    return (address[0], address[1]) if isinstance(address, tuple) else None
+
+
 def _limit_socket_buffer(transport: asyncio.Transport) -> None:
     """Without this, a client must read a megabyte before its progress shows."""
     connection = transport.get_extra_info("socket")
@@ -227,7 +235,7 @@ class GuardedHttp(HttpToolsProtocol):
         self._body_bytes = 0
         self._bytes_after_head = 0
         self._rest = b""  # bytes that were read but not parsed yet: for the loop's next turns
-        self._held_head = b""  # see BODY_WAIT_SECONDS
+        self._held = b""  # a plain head, and the start of its body: see BODY_WAIT_SECONDS
         self._wait_limit = Deadline(loop)  # for the rest of a head, the body of a held one, or the next request
         self._is_head_timed = False
         self._half_closed_timer: asyncio.TimerHandle | None = None
@@ -241,9 +249,16 @@ class GuardedHttp(HttpToolsProtocol):
         self._let_lines_end_in_lf(True)
 
     def connection_made(self, transport: Any) -> None:
-        super().connection_made(transport)
+        """In place of uvicorn's, which copies the socket for each address. The transport has both already."""
+        self.connections.add(self)
+        self.transport = transport
+        self.flow = FlowControl(transport)
+        local, remote = transport.get_extra_info("sockname"), transport.get_extra_info("peername")
+        self.server = (local, None) if isinstance(local, str) else _find_host_and_port(local)
+        self.client = _find_host_and_port(remote)
+        is_secure = bool(transport.get_extra_info("sslcontext"))
+        self.scheme = "https" if is_secure else "http"
         self._out = Gathered(transport, self.loop)
-        is_secure = self.scheme == "https"
         self._plain_reply = PlainReply(transport.write, is_secure=is_secure)
         self._plain_reply.peer = f"{self.client[0]}:{self.client[1]}" if self.client else ""
         self._plain_reply.common_name = transport.get_extra_info("common_name")
@@ -311,14 +326,17 @@ class GuardedHttp(HttpToolsProtocol):
         if self._plain_reply.is_open:
             self._wait_for_plain_reply(data)
             return
-        if self._held_head:
-            data, self._held_head = self._held_head + data, b""
-        if self._parser_state == PARSER_IDLE and self._serve_plainly(data):
+        was_held = bool(self._held)
+        data, self._held = self._held + data, b""
+        if self._parser_state == PARSER_IDLE and self._serve_plainly(data, was_held):
             return
         if self._rest:
             self._rest += data  # reading was resumed meanwhile
             self.transport.pause_reading()
-            return
+        else:
+            self._feed_pieces(data)
+
+    def _feed_pieces(self, data: bytes) -> None:
         at, until = 0, monotonic() + PARSE_SECONDS_MAX
         while at < len(data) and self._life != LIFE_STOPPED and not self.transport.is_closing():
             piece = data[at : at + PIECE_BYTES] if len(data) > PIECE_BYTES else data
@@ -331,7 +349,7 @@ class GuardedHttp(HttpToolsProtocol):
                 yield_to_threads()
                 return
 
-    def _serve_plainly(self, data: bytes) -> bool:
+    def _serve_plainly(self, data: bytes, was_held: bool) -> bool:
         """Answer without the application, if no other response is in progress and the client reads what it is sent.
 
         Return whether `data` is taken: a head may also be held until its body comes.
@@ -342,18 +360,19 @@ class GuardedHttp(HttpToolsProtocol):
             return False
         if self._front.serve(data):
             self._stop_timers()
-        elif 0 < self._server.plain_reader.count_missing_bytes(data) <= SMALL_BODY_BYTES:
-            self._stop_timers()
-            self._held_head = data
-            self._wait_limit.set(BODY_WAIT_SECONDS, self._release_head)
-        else:
+            return True
+        missing_bytes = self._server.plain_reader.count_missing_bytes(data)
+        if not 0 < missing_bytes <= HELD_BYTES_MAX - len(data):
             return False
+        self._held = data
+        if not was_held:
+            self._stop_timers()
+            self._wait_limit.set(BODY_WAIT_SECONDS, self._release_held)
         return True
 
-    def _release_head(self) -> None:
-        head, self._held_head = self._held_head, b""
-        if head:
-            self._feed(head)
+    def _release_held(self) -> None:
+        held, self._held = self._held, b""
+        self._feed_pieces(held)
 
     def leave_fast_path(self) -> None:
         """Let `data_received` decide how the next request is served."""
@@ -395,7 +414,7 @@ class GuardedHttp(HttpToolsProtocol):
 
     def is_busy(self, is_ignored: Callable[[bytes], bool]) -> bool:
         """See `HttpServer.is_busy`."""
-        if self._held_head or self.transport.get_write_buffer_size():
+        if self._held or self.transport.get_write_buffer_size():
             return True
         if self._plain_reply.is_open:
             return not self._plain_reply.is_streamed
@@ -405,7 +424,7 @@ class GuardedHttp(HttpToolsProtocol):
 
     def shutdown(self) -> None:
         """Close now, or after the response in progress."""
-        self._release_head()
+        self._release_held()
         if not self._plain_reply.is_open:
             super().shutdown()
         elif self._life in (LIFE_OPEN, LIFE_HALF_CLOSED):

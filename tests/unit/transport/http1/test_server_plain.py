@@ -8,6 +8,7 @@ from etcdkit.transport.http1.server import (
     BODY_WAIT_SECONDS,
     HALF_CLOSED_SECONDS,
     HEAD_BYTES_MAX,
+    HELD_BYTES_MAX,
     GuardedHttp,
     HttpServer,
 )
@@ -80,8 +81,8 @@ def test_both_ways_take_turns_on_one_connection() -> None:
     connected(test)
 
 
-def put_head(path: str) -> bytes:
-    return f"PUT {path} HTTP/1.1\r\nHost: x\r\nContent-Length: 4\r\n\r\n".encode()
+def put_head(path: str, body_bytes: int = 4) -> bytes:
+    return f"PUT {path} HTTP/1.1\r\nHost: x\r\nContent-Length: {body_bytes}\r\n\r\n".encode()
 
 
 def test_a_body_that_follows_its_head_is_served_as_if_they_came_together() -> None:
@@ -104,6 +105,34 @@ def test_a_head_whose_body_is_late_goes_to_the_application() -> None:
         await settle()
 
         assert bodies(line) == [b"late"]
+
+    connected(test)
+
+
+def test_a_body_may_come_in_packets_unless_it_is_large():
+    async def test(connection, line, clock, service):
+        for size in (HELD_BYTES_MAX - 100, HELD_BYTES_MAX):
+            request = put_head("/now", size) + b"x" * size
+            for at in range(0, len(request), 1400):
+                connection.data_received(request[at : at + 1400])
+            await settle()
+
+        assert bodies(line) == [b"plain", b"x" * HELD_BYTES_MAX]
+
+    connected(test)
+
+
+def test_further_pieces_do_not_prolong_the_wait_for_a_body():
+    async def test(connection, line, clock, service):
+        size = HELD_BYTES_MAX - 100
+        for piece in (put_head("/now", size), b"x" * (size - 1)):
+            connection.data_received(piece)
+            clock.let_pass(0.6 * BODY_WAIT_SECONDS)
+        await settle()
+        connection.data_received(b"x")
+        await settle()
+
+        assert bodies(line) == [b"x" * size]
 
     connected(test)
 
