@@ -146,6 +146,20 @@ def fragments(server: EtcdProcess) -> list[pb.WatchResponse]:
         return responses + talk.responses
 
 
+def recreated(server):
+    """A key that one transaction deletes and puts again is new: its put has no previous value."""
+    write = pb.TxnRequest()
+    write.success.add().request_delete_range.CopyFrom(pb.DeleteRangeRequest(key=b"k", range_end=b"\0"))
+    write.success.add().request_put.CopyFrom(pb.PutRequest(key=b"k", value=b"again"))
+    with Talk(server) as talk:
+        talk.put()
+        talk.create(request(prev_kv=True))
+        talk.client.call("KV/Txn", write, pb.TxnResponse)
+        talk.read(1)
+        assert [event.HasField("prev_kv") for event in talk.responses[-1].events] == [True, False]
+        return talk.responses
+
+
 def strange(server: EtcdProcess) -> list[pb.WatchResponse]:
     """An empty request, an unknown filter, a filter twice, a key of nothing."""
     with Talk(server) as talk:
@@ -162,7 +176,7 @@ def strange(server: EtcdProcess) -> list[pb.WatchResponse]:
         return talk.responses
 
 
-@pytest.mark.parametrize("script", [ids, compacted, strange], ids=lambda script: script.__name__)
+@pytest.mark.parametrize("script", [ids, compacted, recreated, strange], ids=lambda script: script.__name__)
 def test_answers_are_the_same(tmp_path: Path, script: Callable[[EtcdProcess], list[pb.WatchResponse]]) -> None:
     both = run_on_both(tmp_path, script)
 

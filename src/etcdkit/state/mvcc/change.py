@@ -6,7 +6,7 @@ from etcdkit.base.varint import encode_varint
 from etcdkit.pb.kv_pb2 import Event
 from etcdkit.state.mvcc.answer import JOINED_BYTES, Content
 from etcdkit.state.mvcc.key_history import main_of
-from etcdkit.state.mvcc.key_value import delete_event, field_prefix, key_of
+from etcdkit.state.mvcc.key_value import creation_of, delete_event, field_prefix, key_of
 from etcdkit.state.mvcc.tags import EVENT_KV, EVENT_PREV_KV, EVENT_TYPE, WATCH_EVENTS
 from etcdkit.storage.schema.revisions import TOMBSTONE_BYTES
 
@@ -24,6 +24,10 @@ class Change:
         self.is_delete = is_delete
         self.revision = revision  # Main revision; all changes of one transaction share it.
 
+    def is_creation(self) -> bool:
+        """Upstream: IsCreateEvent."""
+        return not self.is_delete and creation_of(self.kv_bytes) == self.revision
+
     def encode_event(self, previous: bytes | None) -> Content:
         """Return the change as an element of WatchResponse.events. Large KeyValues are not copied."""
         kv, kv_tag = self.kv_bytes, _DELETE_AND_KV if self.is_delete else EVENT_KV
@@ -31,9 +35,10 @@ class Change:
         previous_prefix = b"" if previous is None else field_prefix(EVENT_PREV_KV, len(previous))
         previous = previous or b""
         size = len(kv_tag) + len(kv_size) + len(kv) + len(previous_prefix) + len(previous)
-        head = b"%b%b%b%b" % (WATCH_EVENTS, encode_varint(size), kv_tag, kv_size)
+        length = encode_varint(size)
         if size < JOINED_BYTES:
-            return b"%b%b%b%b" % (head, kv, previous_prefix, previous)
+            return b"%b%b%b%b%b%b%b" % (WATCH_EVENTS, length, kv_tag, kv_size, kv, previous_prefix, previous)
+        head = b"%b%b%b%b" % (WATCH_EVENTS, length, kv_tag, kv_size)
         return [head, kv, previous_prefix, previous] if previous_prefix else [head, kv]
 
     def __repr__(self) -> str:

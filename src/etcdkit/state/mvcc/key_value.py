@@ -82,6 +82,18 @@ def key_of(stored: bytes) -> bytes:
     raise StorageError(f"a stored KeyValue begins with {stored[:2]!r} instead of a key")
 
 
+def creation_of(stored: bytes) -> int:
+    """Return the creation revision of a KeyValue; 0 if it has none."""
+    position = 0
+    while position < len(stored):
+        tag = stored[position]
+        number, position = decode_varint(stored, position + 1)
+        if tag != _KEY_TAG:
+            return number if tag == _CREATE_REVISION_TAG else 0
+        position += number
+    return 0
+
+
 def describe(stored: bytes) -> tuple[bytes, int, int, int]:
     """Return the key, the creation revision, the version and the lease. The value is not copied. Raise ValueError."""
     key = b""

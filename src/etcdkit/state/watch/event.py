@@ -7,7 +7,7 @@ A watcher gets a unit completely or not at all: whole revisions, together up to 
 alone. It is one response; or several, if the watcher asked for fragments and the unit exceeds the limit.
 
 A deletion's kv has the key and the revision of the deletion, nothing else. The previous kv is the key's value one
-revision earlier; it is left out if it was compacted.
+revision earlier; it is left out if it was compacted, or if the event creates the key.
 
 Upstream: mvccpb.Event, sendFragments.
 """
@@ -113,9 +113,10 @@ class WatchEvent:
     def encode_with_previous(self, source: PreviousValues) -> Content:
         data = self._with_previous
         if data is None:
-            previous = source.get_kv_at(self.change.key, self.revision - 1)
+            change = self.change
+            previous = None if change.is_creation() else source.get_kv_at(change.key, self.revision - 1)
             self.previous_bytes = 0 if previous is None else len(previous)
-            data = self._with_previous = self.change.encode_event(previous)
+            data = self._with_previous = change.encode_event(previous)
         return data
 
     def forget_previous(self) -> None:
@@ -176,17 +177,19 @@ def load_previous(
     size = known_bytes = 0
     revision_start = size_before = 0
     disk_reads = source.disk_reads
+    has_loaded = False  # for the last event. Only then can it have waited for the disk.
     for at, event in enumerate(events):
         if event.revision != events[revision_start].revision:
-            if size >= enough_bytes or 0 < enough_disk_reads <= source.disk_reads - disk_reads:
+            if size >= enough_bytes or (size > size_before and 0 < enough_disk_reads <= source.disk_reads - disk_reads):
                 return at, size - known_bytes
             revision_start, size_before = at, size
-        if size - size_before > LARGE_PREVIOUS_BYTES or (at and source.is_step_overdue):
+        if size - size_before > LARGE_PREVIOUS_BYTES or (has_loaded and source.is_step_overdue):
             return revision_start, size - known_bytes
         if not bits & event.skip_bit:
             known_bytes += event.previous_bytes
             event.encode_with_previous(source)
             size += event.previous_bytes
+            has_loaded = event.previous_bytes > 0
     return len(events), size - known_bytes
 
 

@@ -81,10 +81,9 @@ class HistoryReader:
         return is_long and self.disk_reads != self._disk_reads_before_step
 
     def get_kv_at(self, key: bytes, revision: int) -> bytes | None:
-        if self._first <= revision < self._end and revision >= self._source.oldest_watchable:
-            change = self._find_kept(key, revision)
-            if change is not None:
-                return None if change.is_delete else change.kv_bytes
+        change = self._find_kept(key, revision) if self._first <= revision < self._end else None
+        if change is not None and revision >= self._source.oldest_watchable:
+            return None if change.is_delete else change.kv_bytes
         return self._source.get_kv_at(key, revision)
 
     def forget(self) -> None:

@@ -30,6 +30,7 @@ def test_encoding_equals_protobufs(
     assert key_size == 0 or stored == expected.SerializeToString()
     assert KeyValue.FromString(stored) == expected
     assert key_value.key_of(stored) == key
+    assert key_value.creation_of(stored) == created
     assert key_value.describe(stored) == (key, created, version, lease_id)
 
 
