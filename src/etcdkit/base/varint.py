@@ -24,12 +24,12 @@ def encode_varint(value: int) -> bytes:
         return LAST_GROUPS[value]
     if not 0 <= value < 1 << 61:  # the mask is a long integer, which is slow in compiled code
         value &= 0xFFFF_FFFF_FFFF_FFFF
-    encoded = encode_low_groups(value)
-    value >>= 14
-    while value >= _PAIRS:
+    encoded = b""
+    while value >= _PAIRS * _PAIRS:
         encoded += encode_low_groups(value)
         value >>= 14
-    return encoded + LAST_GROUPS[value]
+    # Compiled, a format is one allocation.
+    return b"%b%b%b%b" % (encoded, _MORE_GROUP[value & 127], _MORE_GROUP[value >> 7 & 127], LAST_GROUPS[value >> 14])
 
 
 def decode_varint(data: bytes, position: int, *, may_overflow: bool = False) -> tuple[int, int]:

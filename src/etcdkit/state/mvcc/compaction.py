@@ -105,9 +105,11 @@ class Compaction:
                 removed[main_of(record) // GROUP_REVISIONS] += record
             left -= len(dropped)
             if not left:
-                return  # This key may have more records to remove: the next step begins with it.
-            self._next_key = key + b"\0"
-        if len(keys) < batch:
+                self._next_key = key  # it may have more records to remove
+                return
+        if len(keys) == batch:
+            self._next_key = keys[-1] + b"\0"
+        else:
             index.created.drop_until(self.revision)
             index.deleted.drop_until(self.revision)
             self.is_walking = False

@@ -34,7 +34,7 @@ from etcdkit.state.mvcc.key_history import (
     bound_after,
     main_of,
     pack_head_into,
-    unpack_head,
+    record_at,
 )
 from etcdkit.state.mvcc.key_order import KeyOrder
 from etcdkit.state.mvcc.recent_keys import RecentKeys
@@ -51,8 +51,6 @@ WALK_KEYS: Final = 1000
 # One key of a walk costs as much as a look at so many recent keys.
 WALK_COST: Final = 16
 
-# The type of a history that holds one revision only.
-_ONLY_BYTES: Final = frozenset((bytes,))
 # A dict that grows moves all of its entries at once, 40 ms for 700,000 keys. So there are many, which grow one by one.
 SHARDS: Final = 64  # a power of two
 
@@ -104,37 +102,36 @@ class Index:
             self.created.add(key, main)
             return main, 1
         if type(history) is bytes:
-            grown = key_history.widen(history)
-            grown += record
-            histories[key] = grown
+            histories[key] = key_history.widen(history, record)
             self.content_bytes += HEAD_BYTES
             return main_of(history), 2
         if history[LAST_KIND] == TOMBSTONE:
-            self.dead.remove(key)
+            self.dead.remove_sorted([key])
             self.live.add(key)
             self.created.add(key, main)
             history += record  # in place: it is a bytearray
             pack_head_into(history, 0, main, 1 - (len(history) - HEAD_BYTES) // RECORD_BYTES)
             return main, 1
         history += record
-        created, offset = unpack_head(history)
-        return created, offset + (len(history) - HEAD_BYTES) // RECORD_BYTES
+        return key_history.created_and_version(history)
 
-    def delete(self, key: bytes, record: bytes) -> None:
-        """Add a tombstone to a key that exists."""
-        histories = shard_of(self.histories, key)
-        history = histories[key]
-        if type(history) is bytes:
-            history = histories[key] = key_history.widen(history)
-            self.content_bytes += HEAD_BYTES
-        elif history[LAST_KIND] == TOMBSTONE:
-            raise InvariantError(f"deleting {key!r}, which is deleted already")
-        history += record
-        self.content_bytes += RECORD_BYTES
-        self.live.remove(key)
-        self.dead.add(key)
-        self.revision = main_of(record)
-        self.deleted.add(key, self.revision)
+    def delete(self, keys: list[bytes], records: list[bytes]) -> None:
+        """Add a tombstone to each of the sorted `keys`, which exist."""
+        for at, key in enumerate(keys):
+            histories, record = shard_of(self.histories, key), records[at]
+            history = histories[key]
+            if type(history) is bytes:
+                histories[key] = key_history.widen(history, record)
+                self.content_bytes += HEAD_BYTES
+            elif history[LAST_KIND] == TOMBSTONE:
+                raise InvariantError(f"deleting {key!r}, which is deleted already")
+            else:
+                history += record  # in place: it is a bytearray
+            self.content_bytes += RECORD_BYTES
+            self.revision = main_of(record)
+            self.deleted.add(key, self.revision)
+        self.live.remove_sorted(keys)
+        self.dead.add_sorted(keys)
 
     # -- reading
 
@@ -151,7 +148,7 @@ class Index:
             return history
         if history[LAST_KIND] == TOMBSTONE:
             return None
-        return bytes(history[-RECORD_BYTES:])
+        return record_at(history, -RECORD_BYTES)
 
     def history_of(self, key: bytes) -> History:
         """Return the history of a key that is known."""
@@ -173,14 +170,12 @@ class Index:
         histories, bound = self.histories, self.bound_of(revision)
         found = []
         if bound is None:
-            newest = [shard_of(histories, key)[key] for key in keys]
-            if _ONLY_BYTES.issuperset(map(type, newest)):
-                return newest  # type: ignore[return-value]
-            for history in newest:
+            # In a loop of their own, the cache misses of the look-ups overlap.
+            for history in [shard_of(histories, key)[key] for key in keys]:
                 if type(history) is bytes:
                     found.append(history)
                 elif history[LAST_KIND] != TOMBSTONE:
-                    found.append(bytes(history[-RECORD_BYTES:]))
+                    found.append(record_at(history, -RECORD_BYTES))
             return found
         for key in keys:
             record = key_history.find_before(shard_of(histories, key)[key], bound)
@@ -193,7 +188,9 @@ class Index:
         histories, bound = self.histories, self.bound_of(revision)
         found = []
         for key in keys:
-            history = shard_of(histories, key)[key]
+            history = shard_of(histories, key).get(key)
+            if history is None:
+                continue
             if bound is None:
                 exists = type(history) is bytes or history[LAST_KIND] != TOMBSTONE
             else:
@@ -264,11 +261,12 @@ class Index:
         left, dropped = key_history.compact(history, bound, main, limit)
         if left is None:
             self.content_bytes -= len(key)
-            self.dead.remove(key)
+            self.dead.remove_sorted([key])
             del histories[key]
         else:
             self.content_bytes += len(left)
-            histories[key] = left
+            if left is not history:
+                histories[key] = left
         return dropped
 
     # -- restart

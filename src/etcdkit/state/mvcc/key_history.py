@@ -18,9 +18,12 @@ Upstream: mvcc/key_index.go (generations are implied here: each tombstone ends o
 """
 
 from struct import Struct
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 from etcdkit.base.invariant import InvariantError
+
+if TYPE_CHECKING:
+    from mypy_extensions import i64, u64
 
 type History = bytes | bytearray
 
@@ -39,7 +42,7 @@ pack_head: Final = _HEAD.pack
 pack_head_into: Final = _HEAD.pack_into
 unpack_head: Final = _HEAD.unpack_from
 pack_record: Final = _RECORD.pack
-_unpack_main: Final = _MAIN.unpack_from
+_unpack_record: Final = Struct(f"{RECORD_BYTES}s").unpack_from
 
 assert RECORD_BYTES == _RECORD.size and HEAD_BYTES == _HEAD.size
 
@@ -49,10 +52,24 @@ def bound_after(main: int) -> bytes:
     return _MAIN.pack(main + 1)
 
 
-def main_of(record: bytes | bytearray) -> int:
+def main_of(record: bytes) -> int:
     """Return the main revision of a record, or of a key of the bucket `key`."""
-    main: int = _unpack_main(record)[0]
-    return main
+    # Compiled, this is four times as fast as `struct`, which makes a tuple and a long integer.
+    main: u64 = 0
+    for at in range(8):
+        byte: u64 = record[at]
+        main = main << 8 | byte
+    return int(main)
+
+
+def _main_at(history: History, position: i64) -> int:
+    return main_of(record_at(history, position))
+
+
+def record_at(history: History, position: int) -> bytes:
+    """Return a record of a history. A slice would first be another bytearray."""
+    record: bytes = _unpack_record(history, position)[0]
+    return record
 
 
 def begin(record: bytes, created: int, version: int) -> History:
@@ -67,16 +84,19 @@ def begin_deleted(record: bytes) -> History:
     return bytearray(pack_head(0, 0)) + record
 
 
-def widen(history: bytes) -> bytearray:
-    """Return the history of a single put as a bytearray, which can grow."""
-    return bytearray(b"%b%b%b" % (history[:8], _NO_OFFSET, history))
+def widen(history: bytes, record: bytes) -> bytearray:
+    """Return the history of a single put with a second record, as a bytearray, which can grow."""
+    return bytearray(b"%b%b%b%b" % (history[:8], _NO_OFFSET, history, record))
 
 
 def extend(history: History, record: bytes, created: int, version: int) -> History:
     """Add a put whose creation revision and version are known; return the history."""
-    grown = widen(history) if type(history) is bytes else history
-    assert type(grown) is bytearray
-    grown += record
+    if type(history) is bytes:
+        grown = widen(history, record)
+    else:
+        assert type(history) is bytearray
+        grown = history
+        grown += record
     pack_head_into(grown, 0, created, version - (len(grown) - HEAD_BYTES) // RECORD_BYTES)
     return grown
 
@@ -90,14 +110,15 @@ def created_and_version(history: History) -> tuple[int, int]:
     """Return the creation revision and the version of a key that exists now."""
     if type(history) is bytes:
         return main_of(history), 1
-    created, offset = unpack_head(history)
+    head: tuple[int, int] = unpack_head(history)
+    created, offset = head
     return created, offset + (len(history) - HEAD_BYTES) // RECORD_BYTES
 
 
 def describe_newest(history: History) -> tuple[int, int, int]:
     """Return the creation revision, the modification revision and the version of a key that exists now."""
     created, version = created_and_version(history)
-    modified: int = created if version == 1 else _unpack_main(history, -RECORD_BYTES)[0]
+    modified = created if version == 1 else _main_at(history, len(history) - RECORD_BYTES)
     return created, modified, version
 
 
@@ -108,14 +129,14 @@ def find_before(history: History, bound: bytes) -> bytes | None:
     position = _last_before(history, bound)
     if position < 0 or history[position + 8] == TOMBSTONE:
         return None
-    return bytes(history[position : position + RECORD_BYTES])
+    return record_at(history, position)
 
 
 def records_of(history: History) -> list[bytes]:
     """Return all records, oldest first."""
     if type(history) is bytes:
         return [history]
-    return [bytes(history[at : at + RECORD_BYTES]) for at in range(HEAD_BYTES, len(history), RECORD_BYTES)]
+    return [record_at(history, at) for at in range(HEAD_BYTES, len(history), RECORD_BYTES)]
 
 
 def compact(history: History, bound: bytes, main: int, limit: int) -> tuple[History | None, list[bytes]]:
@@ -131,12 +152,12 @@ def compact(history: History, bound: bytes, main: int, limit: int) -> tuple[Hist
     position = _last_before(history, bound)
     if position < 0:
         return history, []
-    if history[position + 8] == TOMBSTONE and main_of(history[position : position + 8]) < main:
+    if history[position + 8] == TOMBSTONE and _main_at(history, position) < main:
         position += RECORD_BYTES
     if position == HEAD_BYTES:
         return _shrink(history), []
     position = min(position, HEAD_BYTES + limit * RECORD_BYTES)
-    dropped = [bytes(history[at : at + RECORD_BYTES]) for at in range(HEAD_BYTES, position, RECORD_BYTES)]
+    dropped = [record_at(history, at) for at in range(HEAD_BYTES, position, RECORD_BYTES)]
     if position == len(history):
         return None, dropped
     created, offset = unpack_head(history)
@@ -171,7 +192,7 @@ def _shrink(history: bytes | bytearray) -> History:
     if len(history) != HEAD_BYTES + RECORD_BYTES or history[LAST_KIND] == TOMBSTONE:
         return history
     created, version = created_and_version(history)
-    record = bytes(history[HEAD_BYTES:])
+    record = record_at(history, HEAD_BYTES)
     return record if version == 1 and created == main_of(record) else history
 
 
@@ -180,8 +201,7 @@ def _last_before(history: bytes | bytearray, bound: bytes) -> int:
     low, high = 0, (len(history) - HEAD_BYTES) // RECORD_BYTES
     while low < high:
         middle = (low + high) // 2
-        at = HEAD_BYTES + middle * RECORD_BYTES
-        if history[at : at + 8] < bound:
+        if record_at(history, HEAD_BYTES + middle * RECORD_BYTES) < bound:
             low = middle + 1
         else:
             high = middle

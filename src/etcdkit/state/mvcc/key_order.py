@@ -59,6 +59,22 @@ class KeyOrder:
         elif len(pending) >= PENDING_MAX:
             self._settle(number)
 
+    def add_sorted(self, keys: list[bytes]) -> None:
+        """Add new keys that are sorted. Those that become neighbours share one search."""
+        done = 0
+        while done < len(keys):
+            number, at = self._find(keys[done])
+            leaf = self._leaves[number]
+            following = leaf[at] if at < len(leaf) else self._bounds[number] if number < len(self._bounds) else None
+            end, end_max = done + 1, min(len(keys), done + LEAF_KEYS_MAX - len(leaf))
+            while end < end_max and (following is None or keys[end] < following):
+                end += 1
+            leaf[at:at] = keys[done:end]
+            self._count += end - done
+            done = end
+            if len(leaf) > LEAF_KEYS_MAX:
+                self._split(number)
+
     def _settle(self, number: int) -> list[bytes]:
         """Return a leaf, with its pending keys in their places."""
         leaf, pending = self._leaves[number], self._pending[number]
@@ -76,14 +92,24 @@ class KeyOrder:
         self._pending.insert(number + 1, untracked([]))
         del leaf[half:]
 
-    def remove(self, key: bytes) -> None:
-        """Remove a known key."""
-        number, at = self._find(key)
+    def remove_sorted(self, keys: list[bytes]) -> None:
+        """Remove known keys that are sorted. Neighbours share one search."""
+        done = 0
+        while done < len(keys):
+            number, at = self._find(keys[done])
+            leaf, end = self._leaves[number], at
+            while done < len(keys) and end < len(leaf) and leaf[end] == keys[done]:
+                done += 1
+                end += 1
+            if end == at:
+                raise InvariantError(f"removing {keys[done]!r}, which is not in the index")
+            del leaf[at:end]
+            self._count -= end - at
+            self._join_if_small(number)
+
+    def _join_if_small(self, number: int) -> None:
+        """Move the keys of a leaf that has none pending to the previous one."""
         leaf = self._leaves[number]
-        if at == len(leaf) or leaf[at] != key:
-            raise InvariantError(f"removing {key!r}, which is not in the index")
-        del leaf[at]
-        self._count -= 1
         if number and (not leaf or len(leaf) + len(self._leaves[number - 1]) <= LEAF_KEYS_MAX // 2):
             self._leaves[number - 1].extend(leaf)
             del self._leaves[number]

@@ -125,6 +125,7 @@ def _take_tombstone(histories: Shard, lease_of: LeaseOf, record: bytes, key: byt
         histories[key] = key_history.begin_deleted(mark)
     elif not key_history.is_deleted(history):
         if type(history) is bytes:
-            history = histories[key] = key_history.widen(history)
-        history += mark
+            histories[key] = key_history.widen(history, mark)
+        else:
+            history += mark  # in place: it is a bytearray
     shard_of(lease_of, key).pop(key, None)

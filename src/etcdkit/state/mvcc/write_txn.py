@@ -102,15 +102,15 @@ class WriteTxn(ReadView):
         self._save(key, record, stored, False)
 
     def delete(self, keys: list[bytes]) -> int:
-        """Delete those of `keys` that exist; return how many."""
-        before = self._sub_revision
-        for key in keys:
-            if self.find(key) is not None:
-                record = self._next_record(TOMBSTONE)
-                self.keyspace.index.delete(key, record)
-                self._attach_lease(key, 0)
-                self._save(key, disk_key(record), encode_tombstone(key), True)
-        return self._sub_revision - before
+        """Delete those of the sorted `keys` that exist; return how many."""
+        index = self.keyspace.index
+        existing = index.find_existing(keys, self.revision, len(keys))
+        records = [self._next_record(TOMBSTONE) for _ in existing]
+        index.delete(existing, records)
+        for at, key in enumerate(existing):
+            self._attach_lease(key, 0)
+            self._save(key, disk_key(records[at]), encode_tombstone(key), True)
+        return len(existing)
 
     def _next_record(self, kind: int) -> bytes:
         if not self._sub_revision:
@@ -168,7 +168,11 @@ class SlicedWriteTxn(WriteTxn):
             records = index.find_records(keys, self.revision) if request.prev_kv and is_awaited else []
             count += self.delete(keys)
             if records:
-                add_kvs(previous, DELETE_PREV_KVS, (yield from self.read_steps(records, self.revision)))
+                # In the order of the store, neighbours share their pages and their block of checksums.
+                ordered = sorted(records)
+                kvs = yield from self.read_steps(ordered, self.revision)
+                by_record = dict(zip(ordered, kvs, strict=True))
+                add_kvs(previous, DELETE_PREV_KVS, [by_record[record] for record in records])
             self.spend(len(keys), 0)
             if self.is_slice_full():
                 yield

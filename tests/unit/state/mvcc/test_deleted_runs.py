@@ -22,7 +22,7 @@ def test_a_walk_yields_each_key_of_its_revision_once_while_others_write(step):
     def write():
         key, revision = dice.choice(names), len(existing)
         if key in existing[-1]:
-            index.delete(key, pack_record(revision, TOMBSTONE, 0))
+            index.delete([key], [pack_record(revision, TOMBSTONE, 0)])
         else:
             index.put(key, pack_record(revision, PUT, 0), revision)
         existing.append(existing[-1] ^ {key})

@@ -12,7 +12,7 @@ def put(index: Index, key: bytes, main: int) -> tuple[int, int]:
 
 
 def delete(index: Index, key: bytes, main: int) -> None:
-    index.delete(key, pack_record(main, TOMBSTONE, 0))
+    index.delete([key], [pack_record(main, TOMBSTONE, 0)])
 
 
 def test_versions_count_up_and_start_anew_after_a_deletion() -> None:

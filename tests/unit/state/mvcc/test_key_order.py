@@ -47,15 +47,14 @@ def test_count_needs_no_walk() -> None:
 def test_removing_takes_from_where_the_key_is() -> None:
     order = made_of(b"a", b"b", b"c")
 
-    order.remove(b"c")
-    order.remove(b"a")
+    order.remove_sorted([b"a", b"c"])
 
     assert order.between(b"", None) == [b"b"]
 
 
 def test_removing_an_unknown_key_is_a_bug() -> None:
     with pytest.raises(InvariantError):
-        made_of(b"a", b"c").remove(b"b")
+        made_of(b"a", b"c").remove_sorted([b"a", b"b"])
 
 
 @pytest.mark.parametrize("is_sorted", [False, True])
@@ -67,7 +66,10 @@ def test_it_agrees_with_a_sorted_list_while_leaves_split_and_merge(is_sorted: bo
     order, model = KeyOrder([keys[:1500], keys[1500:3000]]), set(keys[:3000])
 
     for step, key in enumerate(keys[3000:] + keys + keys[:2000]):
-        (order.remove if key in model else order.add)(key)
+        if key in model:
+            order.remove_sorted([key])
+        else:
+            order.add(key)
         model ^= {key}
         if step % 100 == 0:
             start, end, limit = rng.choice(keys), rng.choice([None, rng.choice(keys)]), rng.choice([0, 1, 1500])
@@ -76,3 +78,27 @@ def test_it_agrees_with_a_sorted_list_while_leaves_split_and_merge(is_sorted: bo
             assert order.between(start, end, limit) == expected[: limit or None]
             assert all(0 < len(leaf) <= key_order.LEAF_KEYS_MAX for leaf in order._leaves[1:])
             assert not any(map(gc.is_tracked, order._leaves + order._pending))
+
+
+@pytest.mark.parametrize("seed", range(3))
+def test_runs_of_keys_come_and_go_across_leaves(seed):
+    rng = random.Random(seed)
+    keys = [b"%05d" % number for number in range(6000)]
+    order, model = KeyOrder(), set()
+
+    for _ in range(60):
+        start = rng.randrange(len(keys))
+        run = keys[start : start + rng.choice([1, 30, 3000]) : rng.choice([1, 1, 2, 50])]
+        if rng.random() < 0.6:
+            new = [key for key in run if key not in model]
+            for key in new[::100]:  # these may stay pending
+                order.add(key)
+            order.add_sorted(sorted(set(new) - set(new[::100])))
+            model.update(run)
+        else:
+            order.remove_sorted([key for key in run if key in model])
+            model.difference_update(run)
+
+        assert all(0 < len(leaf) <= key_order.LEAF_KEYS_MAX for leaf in order._leaves[1:])
+        assert (order.between(b"", None), len(order)) == (sorted(model), len(model))
+        assert order.count(keys[start], None) == len(model.intersection(keys[start:]))

@@ -89,16 +89,19 @@ def test_a_read_with_a_limit_passes_deleted_keys_in_growing_steps(tmp_path):
 def test_a_deleted_key_is_looked_up_once(tmp_path, options):
     looked_up = []
 
-    class CountingShard(dict):
-        def get(self, key, default=None):
-            looked_up.append(key)
-            return super().get(key, default)
+    class CountingKey(bytes):
+        """Compiled code does not call the methods of a dict's subclass, but each look-up compares the key."""
 
-        __getitem__ = get
+        __hash__ = bytes.__hash__
+
+        def __eq__(self, other):
+            looked_up.append(other)
+            return super().__eq__(other)
 
     revision = fill_aged_queue(tmp_path)
     with open_store(tmp_path) as store:
-        store.index.histories[:] = map(CountingShard, store.index.histories)
+        histories = store.index.histories
+        histories[:] = [{CountingKey(key): history for key, history in shard.items()} for shard in histories]
 
         store.range(RangeRequest(key=b"0", range_end=b"1", revision=revision, **options))
 

@@ -16,7 +16,6 @@ from etcdkit.storage.backend.checksums.blocks import (
     checksum_of_keys,
     checksums_of,
     encode_totals,
-    split_checksums,
 )
 from etcdkit.storage.backend.checksums.verifier import Verifier
 from etcdkit.storage.backend.store_version import StoreVersion
@@ -82,14 +81,22 @@ def _apply(keys: list[bytes], checksums: bytes, changes: list[Any]) -> tuple[lis
     if not changes or not keys or changes[0][0] > keys[-1]:
         added = [change for change in changes if change[1] is not None]
         return keys + [change[0] for change in added], checksums + checksums_of(added)
-    by_key = dict(zip(keys, split_checksums(checksums), strict=True))
+    merged: list[bytes] = []
+    parts: list[bytes] = []
+    at = 0
     for key, value in changes:
-        if value is None:
-            by_key.pop(key, None)
-        else:
-            by_key[key] = checksum_of(key, value)
-    keys = sorted(by_key)
-    return keys, b"".join([by_key[key] for key in keys])
+        start = at
+        while at < len(keys) and keys[at] < key:
+            at += 1
+        if start < at:
+            merged += keys[start:at]
+            parts.append(checksums[start * CHECKSUM_BYTES : at * CHECKSUM_BYTES])
+        if at < len(keys) and keys[at] == key:
+            at += 1
+        if value is not None:
+            merged.append(key)
+            parts.append(checksum_of(key, value))
+    return merged + keys[at:], b"".join(parts) + checksums[at * CHECKSUM_BYTES :]
 
 
 def _make_blocks(
