@@ -49,16 +49,6 @@ def test_the_client_loads_no_library_that_only_a_rare_call_needs():
     assert not {*done.stdout.split()} & {"asyncio", "hashlib", "json", "logging", "pathlib", "ssl"}
 
 
-def test_a_recipe_is_loaded_when_it_is_first_used():
-    code = """
-import sys
-from etcdkit import Client
-client = Client("127.0.0.1:1")
-print("etcdkit.client.sync.job_queue" in sys.modules, type(client.queue("jobs")).__name__)
-"""
-    assert subprocess.check_output([sys.executable, "-c", code], text=True) == "False JobQueue\n"
-
-
 def test_the_version_is_that_of_the_package() -> None:
     """As a build finds it. The metadata of a checkout is that of its last installation."""
     assert etcdkit.__version__ == read_configuration(REPOSITORY / "pyproject.toml")["project"]["version"]

@@ -10,17 +10,7 @@ always, writes only if they were certainly not sent.
 This module has its arguments, leases and recipes. It inherits from `key_calls`, and that from `base_client`.
 """
 
-# The recipes are a third of the client's import, and most programs use few of them.
-__lazy_modules__ = [
-    "etcdkit.client.aio.election",
-    "etcdkit.client.aio.job_queue",
-    "etcdkit.client.aio.lock",
-    "etcdkit.client.aio.mirror",
-    "etcdkit.client.aio.registration",
-    "etcdkit.client.aio.semaphore",
-    "etcdkit.client.aio.settings",
-    "ssl",
-]
+__lazy_modules__ = ["ssl"]
 
 import ssl
 from collections.abc import Callable, Sequence

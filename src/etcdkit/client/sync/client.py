@@ -11,17 +11,7 @@ always, writes only if they were certainly not sent.
 This module has its arguments, leases and recipes. It inherits from `key_calls`, and that from `base_client`.
 """
 
-# The recipes are a third of the client's import, and most programs use few of them.
-__lazy_modules__ = [
-    "etcdkit.client.sync.election",
-    "etcdkit.client.sync.job_queue",
-    "etcdkit.client.sync.lock",
-    "etcdkit.client.sync.mirror",
-    "etcdkit.client.sync.registration",
-    "etcdkit.client.sync.semaphore",
-    "etcdkit.client.sync.settings",
-    "ssl",
-]
+__lazy_modules__ = ["ssl"]
 
 import ssl
 from collections.abc import Callable, Sequence

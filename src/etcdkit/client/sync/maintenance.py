@@ -2,7 +2,7 @@
 """Maintenance of members by operators: status, history, space, alarms, snapshots, hashes, downgrades."""
 
 # Only a snapshot needs them, and hashlib loads OpenSSL.
-__lazy_modules__ = ["etcdkit.base.disk.files", "etcdkit.storage.bolt.v2_trailer", "hashlib", "pathlib"]
+__lazy_modules__ = ["etcdkit.storage.bolt.v2_trailer", "hashlib", "pathlib"]
 
 import hashlib
 import os
