@@ -23,6 +23,7 @@ NEVER_RESOLVED = {
     "etcdkit.client.rpc": "a member imports each name from its own module",
     "etcdkit.client.options": "the dashboard needs only its types, and makes no `Client`",
     "etcdkit.client.rpc.dialing": "a member passes its own TLS context",
+    "etcdkit.transport.grpc.keepalive": "only annotations use it",
 }
 
 

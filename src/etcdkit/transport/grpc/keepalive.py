@@ -11,6 +11,8 @@ Rules
 Upstream: grpc-go, keepalive.ClientParameters.
 """
 
+__lazy_modules__ = ["etcdkit.transport.http2.client_interface"]  # only for annotations
+
 from math import inf
 from time import monotonic
 from typing import Final
