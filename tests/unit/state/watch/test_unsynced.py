@@ -151,9 +151,9 @@ def test_a_previous_value_counts_once_for_all_ranges_that_have_it():
 
 def test_a_resumed_watch_takes_previous_values_from_the_history_that_it_has_read():
     harness = Harness()
-    for _ in range(30):
+    for _ in range(31):
         harness.store.put(b"a", bytes(100_000))
-    harness.create(harness.open(), prev_kv=True, start_revision=2)
+    harness.create(harness.open(), prev_kv=True, start_revision=3)
 
     assert sum(count_previous_values(harness)) == 1
     assert (harness.store.reads, harness.watches.events_sent) == (1, 30)
