@@ -267,6 +267,28 @@ def test_a_validator_that_needs_another_field_gets_json_in_the_form_that_it_take
     assert [getattr(found, name) for name in fields] == [[10, 20]] * len(fields)
 
 
+def test_a_validator_that_needs_another_field_and_takes_any_text_gets_the_json_of_another_type():
+    def choose(value, info):
+        name = str(info.data["factor"])
+        return name in value if isinstance(value, list) else value == "true"
+
+    class Switched(pydantic.BaseModel):
+        factor: int = 10
+        is_on: Annotated[bool, pydantic.BeforeValidator(choose)] = False
+
+    assert convert(Switched, {"is_on": '["10", "20"]'}).is_on
+
+
+def test_a_wrong_key_is_named_beside_a_validator_that_parses_json_and_needs_another_field():
+    class WithPort(Scaled):
+        port: int = 1
+
+    with pytest.raises(InvalidSettings, match="port") as refusal:
+        convert(WithPort, {"before_text": "[1]", "port": "x"})
+
+    assert "before_text" not in str(refusal.value)
+
+
 def test_a_validator_that_needs_another_field_does_not_split_json():
     assert convert(Scaled, {"names": '["a", "b"]'}).names == ["a10", "b10"]
     with pytest.raises(InvalidSettings, match="names"):

@@ -3,10 +3,10 @@
 No error shows a value, or has a cause that does: a value may be a secret.
 """
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from dataclasses import is_dataclass
-from itertools import combinations, islice
+from itertools import combinations
 from typing import Final
 
 from etcdkit.client.errors import InvalidSettings
@@ -17,8 +17,8 @@ from etcdkit.client.models.shape import Shape, spell
 PROBLEMS_SHOWN_MAX: Final = 5
 # To find the key at which a validator raises, the model is validated once for each entry of a folder up to this size.
 SEARCHED_ENTRIES_MAX: Final = 200
-# Enough for all combinations of six keys whose validators need other fields.
-FORM_TRIALS_MAX: Final = 64
+# Of so many keys whose validators need other fields, all combinations of text and JSON are tried. More get one form.
+MIXED_FORMS_MAX: Final = 6
 
 
 class Converter[Model]:
@@ -63,19 +63,28 @@ class Converter[Model]:
         raise self._error(problems | reader.problems)  # outside of `except`, so that it has no context with a value
 
     def _choose_forms(self, root: Key, other_forms: Mapping[str, object]) -> Mapping[str, object]:
-        """Return the other forms with which the model is valid; none if it is valid without them, or never."""
-        counts = dict.fromkeys((0, len(other_forms), *range(len(other_forms))))  # validators are often all alike
-        choices = (dict(some) for count in counts for some in combinations(other_forms.items(), count))
-        for chosen in islice(choices, FORM_TRIALS_MAX):
-            if self._is_valid(root, chosen):
-                broken = ({name: break_json(text)} for name, text in chosen.items() if isinstance(text, str))
-                if not any(self._is_valid(root, chosen | one) for one in broken):
-                    return chosen
+        """Return the other forms that the model's validators need; none if it takes the first ones, or neither."""
+        mixed = range(1, len(other_forms)) if len(other_forms) <= MIXED_FORMS_MAX else ()
+        for count in (0, len(other_forms), *mixed):  # validators are often all alike
+            for chosen in map(dict, combinations(other_forms.items(), count)):
+                if self._takes(root, chosen, other_forms):
+                    texts = [(name, text) for name, text in chosen.items() if isinstance(text, str)]
+                    broken = (chosen | {name: break_json(text)} for name, text in texts[:MIXED_FORMS_MAX])
+                    if not any(self._takes(root, one, other_forms) for one in broken):
+                        return chosen
         return {}
 
-    def _is_valid(self, root: Key, chosen: Mapping[str, object]) -> bool:
+    def _takes(self, root: Key, chosen: Mapping[str, object], names: Iterable[str]) -> bool:
+        """Return whether the model takes the keys `names` with these forms. Other keys may still be wrong."""
+        from pydantic import ValidationError
+
+        from etcdkit.client.models.problems import describe_all
+
+        data = self._read(Reader(chosen), root)
         try:
-            self._validate(self._read(Reader(chosen), root))
+            self._validate(data)
+        except ValidationError as error:
+            return describe_all(error.errors(), data).keys().isdisjoint(names)
         except Exception:
             return False
         return True

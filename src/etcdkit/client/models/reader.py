@@ -151,6 +151,8 @@ class Reader:
             with suppress(ValueError, RecursionError):
                 other = json.loads(text) if isinstance(value, str) else text
                 if not shape.accepts(other):
+                    if other is not text and not shape.is_text:  # the type decides which form is tried first
+                        value, other = other, text
                     self.other_forms[name] = other
                     return deepcopy(self._chosen.get(name, value))  # a validator may change its argument
                 if other is not text or not shape.accepts(break_json(text)):
