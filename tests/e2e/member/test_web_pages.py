@@ -152,5 +152,6 @@ def test_the_peer_port_and_the_proxies_refuse_pages(tmp_path):
             for host, browser_status in (("evil.example", 403), ("localhost", 200)):
                 assert ask(peer, "/members", {"Host": host}) == 200
                 assert ask(peer, "/members", {"Host": host, "Accept-Language": ""}) == browser_status
+            assert ask(grpc, "/proxy/metrics", {"Host": "proxy.example", "Accept-Language": "en"}) == 200
             for browser in ({"User-Agent": "Mozilla/5.0"}, {"User-Agent": "Go-http-client/1.1", "Accept-Language": ""}):
                 assert ask(peer, "/raft/stream/message/1", browser) == 403

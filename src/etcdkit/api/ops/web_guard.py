@@ -34,7 +34,7 @@ REBINDING_TEXT: Final = (
 )
 FOREIGN_ORIGIN_TEXT: Final = "Web pages of the origin %s may not send requests here. To allow them, add it to --cors."
 NO_PAGES_TEXT: Final = "Web pages may not send requests to this port."
-_MONITORING_PATH: Final = re.compile(r"/health|/metrics|/(livez|readyz)(/\w+)?")
+_MONITORING_PATH: Final = re.compile(r"(/proxy)?/(health|metrics)|/(livez|readyz)(/\w+)?")
 _METHODS_WITH_ORIGIN: Final = ("POST", "PUT", "DELETE")
 # A page can make up any number of names, of any length. DNS allows 253 characters.
 LOGGED_NAMES_MAX: Final = 100
@@ -57,6 +57,8 @@ class WebGuard:
     ) -> None:
         """`own_names` count beside addresses and `localhost`."""
         self._origins = frozenset(map(_normalize, origins))
+        pages = [origin.removeprefix("http://") for origin in self._origins if origin.startswith("http://")]
+        self._page_names = frozenset(map(host_name, pages))
         self._whitelist = frozenset(whitelist) - {""}
         self._own_names = frozenset(name.lower() for name in (*own_names, *self._whitelist)) - {ANY}
         self._has_loopback_port = has_loopback_port
@@ -88,7 +90,8 @@ class WebGuard:
         """Return whether a request without an Origin can be that of a foreign page, whose origin is then the Host."""
         if self._whitelist or not _may_be_rebound(scope, host, self._own_names):
             return False
-        return not self._is_listed(f"http://{host}")
+        # A proxy in front of the member often leaves the page's port out of the Host.
+        return ANY not in self._origins and host_name(host.lower()) not in self._page_names
 
     def _log_refusal(self, name: str) -> None:
         """Many clients do not show the body of a response, so the log has the advice, too."""
@@ -136,7 +139,7 @@ def is_browser_without_tls(headers: Mapping[bytes, bytes]) -> bool:
 
 def _may_be_rebound(scope: Scope, host: str, own_names: frozenset[str]) -> bool:
     """Return whether a browser asks for something worth protecting, under a name that an attacker may control."""
-    if is_safe_host(host, own_names):
+    if scope["scheme"] in ("https", "wss") or is_safe_host(host, own_names):
         return False
     return is_browser_without_tls(dict(scope["headers"])) and not _is_harmless(scope, "")
 

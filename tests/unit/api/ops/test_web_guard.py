@@ -148,11 +148,12 @@ def test_a_program_reaches_a_port_beyond_loopback_by_any_name(port, program):
     ("host", "settings"),
     [
         *((host, NAMED) for host in ("localhost:2379", "192.0.2.1:2379", "etcd.example:2379")),
-        *(("front:2379", {"path": path}) for path in ("/health", "/metrics", "/version")),
+        *(("front:2379", {"path": path}) for path in ("/health", "/metrics", "/version", "/proxy/health")),
         ("front:2379", {"scheme": "https"}),
         ("front:2379", {"host_whitelist": ("front",)}),
         ("front:2379", {"host_whitelist": ("*",)}),
         ("front", {"cors": ("http://front:80",)}),
+        ("front", {"cors": ("http://front:8080",)}),
         ("front:2379", {"origin": "http://app.example", "cors": ("http://app.example:80",)}),
     ],
 )
