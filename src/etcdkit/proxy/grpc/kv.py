@@ -4,6 +4,9 @@ A request is encoded again, as by upstream's proxy, so that a member reads it as
 empty `range_end`, which older upstream members take for "all later keys".
 """
 
+import asyncio
+from contextlib import nullcontext
+from itertools import chain
 from typing import Final
 
 from google.protobuf.message import DecodeError, Message
@@ -37,6 +40,7 @@ class KvProxy:
         self._forwarding = forwarding
         self._namespace = namespace
         self._cache = cache
+        self._nested = asyncio.Lock()  # one at a time: each level holds a copy of all levels below it
 
     async def range(self, call: Call) -> bytes:
         request = parse(rpc.RangeRequest, call.message)
@@ -76,7 +80,8 @@ class KvProxy:
         request = parse(rpc.TxnRequest, call.message)
         changed = _changed_ranges(request)
         try:
-            await run_in_turns(self._namespace.add_to_txn_steps(request))
+            async with self._nested if _may_be_nested(request) else nullcontext():
+                await run_in_turns(self._namespace.add_to_txn_steps(request))
             return await self._ask(call, request, rpc.TxnResponse, is_repeatable=not changed and is_read_only(request))
         finally:
             for key, end in changed:
@@ -102,6 +107,12 @@ class KvProxy:
         answer = kind.FromString(message)
         self._namespace.take_from(answer)
         return answer.SerializeToString()
+
+
+def _may_be_nested(request: rpc.TxnRequest) -> bool:
+    if len(request.success) + len(request.failure) > INSPECTED_OPS_MAX:
+        return True
+    return any(operation.HasField("request_txn") for operation in chain(request.success, request.failure))
 
 
 def _changed_ranges(request: rpc.TxnRequest) -> list[tuple[bytes, bytes]]:

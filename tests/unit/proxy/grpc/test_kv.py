@@ -1,6 +1,7 @@
 """Reads and writes of clients, with a cache and a namespace between them and the member."""
 
 import asyncio
+import time
 from collections.abc import Callable, Coroutine
 from dataclasses import replace
 
@@ -9,6 +10,7 @@ from google.protobuf.message import Message
 
 from etcdkit.base.errors import INTERNAL
 from etcdkit.base.host.memory_plan import MemoryPlan
+from etcdkit.base.loop.allowance import SHARE_SECONDS
 from etcdkit.client.rpc import request as build
 from etcdkit.client.rpc.method import KV_COMPACT, KV_DELETE_RANGE, KV_PUT, KV_RANGE, KV_TXN
 from etcdkit.pb import kv_pb2 as kv
@@ -150,6 +152,28 @@ def test_a_namespace_is_not_seen() -> None:
         assert all(b"p/a" in message for message in messages)
 
     play(scenario, b"p/")
+
+
+def test_nested_transactions_are_unpacked_one_at_a_time():
+    events = []
+
+    class SlowNamespace(Namespace):
+        def add_to_txn_steps(self, message):
+            events.append("begin")
+            for _ in range(3):
+                time.sleep(2 * SHARE_SECONDS)  # so each step ends its turn
+                yield
+            events.append("end")
+
+    async def run():
+        async with scripted_member() as member, open_members(member.address) as (members, tasks):
+            forwarding = Forwarding(members, tasks)
+            txn = forwarding.answering(KvProxy(forwarding, SlowNamespace(b""), RangeCache(lambda: 0.0)).txn)
+            await asyncio.gather(*(ask(txn, ProxiedCall(KV_TXN.path, field(2, field(4, b"")))) for _ in range(3)))
+
+    asyncio.run(run())
+
+    assert events == ["begin", "end"] * 3
 
 
 @pytest.mark.parametrize(
