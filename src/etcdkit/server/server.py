@@ -595,8 +595,7 @@ class Server:
         self.reads.expire(now)
         self.watches.tick(now, self.watches.holds_history and self.quota.is_mostly_used())
         self._listener.tick(now)
-        if self._leaderless_since is not None:
-            self._end_leaderless(now - self._leaderless_since)
+        self._end_leaderless(now)
         if self.auth.is_enabled and self.raft.leader_id:
             self._token_age.maybe_read()
         self.upkeep.tick(now)
@@ -604,7 +603,8 @@ class Server:
         if self.leases.needs_timer:
             self.leases.end_expired()
 
-    def _end_leaderless(self, seconds: float) -> None:
-        if seconds > LEADERLESS_ELECTIONS_MAX * self.settings.election_timeout_seconds:
+    def _end_leaderless(self, now: float) -> None:
+        since = self._leaderless_since
+        if since is not None and now - since > LEADERLESS_ELECTIONS_MAX * self.settings.election_timeout_seconds:
             self._leaderless_since = None
             self._listener.on_leaderless()
