@@ -128,7 +128,6 @@ def test_further_pieces_do_not_prolong_the_wait_for_a_body():
         for piece in (put_head("/now", size), b"x" * (size - 1)):
             connection.data_received(piece)
             clock.let_pass(0.6 * BODY_WAIT_SECONDS)
-        await settle()
         connection.data_received(b"x")
         await settle()
 
