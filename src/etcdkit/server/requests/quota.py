@@ -53,7 +53,14 @@ class Quota:
         size = backend.size_bytes()
         if size > (self.limit_bytes or 0) + excess_bytes:
             return size - min(backend.free_page_bytes(), excess_bytes)
-        return size - backend.free_page_bytes()
+        return self.used_page_bytes()
+
+    def used_page_bytes(self) -> int:
+        """Return the size without any free pages."""
+        return self._backend.size_bytes() - self._backend.free_page_bytes()
+
+    def file_bytes(self) -> int:
+        return self._backend.size_bytes()
 
     def free_bytes(self) -> int:
         """Return how many bytes of requests this member may propose until the next check, of whatever kind.

@@ -237,7 +237,7 @@ class SpaceGuard:
             wanted_bytes=self.reclaimer.wanted_bytes,
         )
         self._check_volume()
-        if self._quota.size_bytes() < self._get_short_bytes():
+        if self._quota.used_page_bytes() < self._get_short_bytes():
             return
         if store.compact_revision >= store.current_revision:
             advice = "there is no history left to remove: delete keys"

@@ -94,7 +94,7 @@ class Reclaimer:
             goal_bytes = get_short_bytes() - (FREED_SHARE_MIN * limit_bytes if compactions else 0)
             if size < goal_bytes:
                 return True
-            is_only_file_large = self._backend.size_bytes() - self._backend.free_page_bytes() < goal_bytes
+            is_only_file_large = self._quota.used_page_bytes() < goal_bytes
             has_compacted_all = not removable or (compactions > HALVINGS and not self._is_refilled(limit_bytes))
             is_history_spent = has_compacted_all or is_only_file_large
             if self._would_gain(LAST_GAIN_SHARE_MIN if is_history_spent else GAIN_SHARE_MIN):

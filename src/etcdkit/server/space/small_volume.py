@@ -19,6 +19,8 @@ from etcdkit.storage.volume_plan import VolumePlan, Volumes, plan_volumes
 MEASURE_SECONDS: Final = 10.0
 # The members' stores differ a little, and each has writes in flight. That alone must not slow a follower down.
 OVER_PLAN_SHARE: Final = 1.0625
+# A burst can leave the file above its plan, with free pages that later writes use. If it grows further, they do not.
+FILE_SHARE_MAX: Final = 1.25
 
 
 class SmallVolume:
@@ -44,7 +46,11 @@ class SmallVolume:
         self._next_measure_at = 0.0
 
     def is_exceeded(self) -> bool:
-        return self._quota.size_bytes() >= self._plan.store_bytes_max
+        """Return whether the store must not grow any more."""
+        planned_bytes = self._plan.store_bytes_max
+        if self._quota.used_page_bytes() >= planned_bytes:
+            return True
+        return self._quota.file_bytes() >= FILE_SHARE_MAX * planned_bytes
 
     def adapt(self, now: float) -> None:
         """Measure the volumes if it is time, and follow their plan."""

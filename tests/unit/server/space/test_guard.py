@@ -11,7 +11,7 @@ from etcdkit.base.errors import EtcdError, NoSpace
 from etcdkit.pb.rpc_pb2 import NOSPACE, CompactionRequest, PutRequest
 from etcdkit.server.upkeep.maintenance import Maintenance
 from etcdkit.state.request import proposal as kinds
-from etcdkit.storage.volume_plan import Volumes
+from etcdkit.storage.volume_plan import VolumePlan, Volumes
 from tests.support.event_loop import run, until
 from tests.support.server.running_server import running_server
 from tests.support.small_disk import MIB, small_disk
@@ -88,6 +88,29 @@ def test_other_programs_that_fill_the_disk_cost_no_history(tmp_path):
 
     with small_disk(tmp_path / "disk", 80 * MIB) as disk:
         run(scenario(disk))
+
+
+def test_free_pages_exceed_a_volume_only_if_the_file_is_far_above_its_plan(tmp_path):
+    async def scenario():
+        async with running_server(tmp_path, reclaim_space_at_percent=100) as (server, _):
+            for _ in range(3):
+                await put(server, b"a", MIB)
+                server.backend.flush()
+            await server.service.call(kinds.COMPACTION, CompactionRequest(revision=server.store.current_revision))
+            await until(lambda: not server.store.is_compacting)
+            server.backend.flush()
+            volume, quota = server.upkeep.space._volume, server.quota
+            assert quota.used_page_bytes() < 0.7 * quota.file_bytes()
+
+            verdicts = []
+            for planned in (quota.used_page_bytes(), 0.75 * quota.file_bytes(), 0.85 * quota.file_bytes()):
+                volume._plan = VolumePlan(store_bytes_max=int(planned))
+                quota.lower_to(int(planned))
+                verdicts.append(volume.is_exceeded())
+
+            assert verdicts == [True, True, False]
+
+    run(scenario())
 
 
 def test_the_quota_rises_with_its_volume_and_never_falls(tmp_path):
