@@ -59,9 +59,7 @@ LIST_PAGE_KEYS: Final = 1_000
 LIST_PAGE_JOBS: Final = 32
 FOLDERS: Final = frozendict(waiting=(DELAYED, JOBS), delayed=(DELAYED,), failed=(FAILED,))
 # The groups are the name of the queue, and the folder of a job.
-QUEUE_KEY: Final = re.compile(
-    rb"(.*)/(?:(%s|%s|%s)%s|%s|%s.*)" % (JOBS, DELAYED, FAILED, JOB_NAME.pattern, PAUSED, SCHEDULES), re.DOTALL
-)
+QUEUE_KEY: Final = rb"(?s)(.*)/(?:(%s|%s|%s)%s|%s|%s.*)" % (JOBS, DELAYED, FAILED, JOB_NAME.pattern, PAUSED, SCHEDULES)
 
 
 class AsyncQueueAdmin:
@@ -258,7 +256,7 @@ class _QueueKeyReader(PrefixReader[re.Match[bytes]]):
 
     def take(self, response: rpc.RangeResponse) -> list[re.Match[bytes]]:
         keys = [kv.key for kv in response.kvs]
-        found = [match for key in keys if (match := QUEUE_KEY.fullmatch(key))]
+        found = [match for key in keys if (match := re.fullmatch(QUEUE_KEY, key))]
         following = keys[-1] + ZERO_BYTE if keys else self.start
         if found and found[-1][2]:
             following = max(following, found[-1][1] + b"/" + found[-1][2] + NUMBERS_END)

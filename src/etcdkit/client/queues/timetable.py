@@ -28,7 +28,7 @@ CRON_NICKNAMES: Final = frozendict(
     }
 )
 # Sunday is both 0 and 7. At the end of a range that begins on another day, it is 7.
-_RANGE_TO_SUNDAY: Final = re.compile(r"(?i)\b(mon|tue|wed|thu|fri|sat|[1-6])-(sun|0)\b")
+_RANGE_TO_SUNDAY: Final = r"(?i)\b(mon|tue|wed|thu|fri|sat|[1-6])-(sun|0)\b"
 
 
 class Timetable(Protocol):
@@ -98,7 +98,7 @@ def _normalize(expression: str) -> str:
             f"invalid cron expression {expression!r}: write five fields (minute, hour, day, month, day of the week), "
             f"or one of {', '.join(CRON_NICKNAMES)}. For seconds, use every="
         )
-    return " ".join([*fields[:-1], _RANGE_TO_SUNDAY.sub(r"\1-7", fields[-1])])
+    return " ".join([*fields[:-1], re.sub(_RANGE_TO_SUNDAY, r"\1-7", fields[-1])])
 
 
 def make_timetable(every: Duration | None, cron: str | None, timezone: str | tzinfo | None) -> Timetable:
