@@ -136,7 +136,7 @@ bench: dev            ## etcdkit and upstream in turn, a table of ratios: about 
 	@! command -v go >/dev/null || tools/build_benchmark.sh
 	.venv/bin/python -m benchmarks $(ARGS)
 
-sweep: dev            ## the CPU time of each feature beside the fastest peer: under ten minutes; ARGS="--only watch" for less
+sweep: dev            ## the CPU time of each feature beside the fastest peer: about 15 minutes; ARGS="--only watch" for less
 	@tools/build_etcd.sh 3.7.5
 	@tools/build_etcd.sh 3.5.37
 	.venv/bin/python -m benchmarks.sweep $(ARGS)
