@@ -4,6 +4,7 @@ Delete it when those tests run on 3.15. The keyword `lazy` can then replace each
 """
 
 import builtins
+import sys
 from importlib import import_module
 from types import SimpleNamespace
 
@@ -43,7 +44,7 @@ def import_or_defer(name, globals=None, locals=None, fromlist=(), level=0):
         return import_at_once(name, globals, locals, fromlist, level)
     try:
         module = import_at_once(name, globals, locals, fromlist, level)
-    except ImportError:
+    except ImportError, AssertionError:  # a module for POSIX may assert its platform
         module = None
     if not fromlist:
         return module or Deferred(name, None)
@@ -53,3 +54,4 @@ def import_or_defer(name, globals=None, locals=None, fromlist=(), level=0):
 builtins.__import__ = import_or_defer
 builtins.frozendict = dict
 builtins.sentinel = Sentinel
+sys.set_lazy_imports = lambda mode: None

@@ -22,17 +22,14 @@ from etcdkit.base.host import system
 NAME: Final = b"etcd"
 STDERR: Final = 2
 EXIT_QUIT: Final = 2
-# By default each of them ends a process. The watchdog takes SIGALRM over later.
-IGNORED_SIGNALS: Final = (
-    signal.SIGUSR1, signal.SIGUSR2, signal.SIGALRM, signal.SIGVTALRM, signal.SIGPROF, signal.SIGXCPU, signal.SIGIO,
-    *system.list_linux_signals(),
-)  # fmt: skip
+# By default each of them ends a process. The watchdog takes SIGALRM over later. Windows imports this, and has none.
+IGNORED_SIGNAL_NAMES: Final = ("SIGUSR1", "SIGUSR2", "SIGALRM", "SIGVTALRM", "SIGPROF", "SIGXCPU", "SIGIO")
 # Of arg_start in /proc/self/stat, counted from the field after the process's name; arg_end follows. See proc(5).
 ARGUMENTS_FIELD: Final = 45
 
 
 def set_signal_actions() -> None:
-    for number in IGNORED_SIGNALS:
+    for number in (*(signal.Signals[name] for name in IGNORED_SIGNAL_NAMES), *system.list_linux_signals()):
         signal.signal(number, signal.SIG_IGN)
     signal.signal(signal.SIGQUIT, lambda *_: os._exit(EXIT_QUIT))
     faulthandler.register(signal.SIGQUIT, STDERR, chain=True)
