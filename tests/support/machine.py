@@ -59,6 +59,8 @@ def need_java() -> None:
 
 def need_binding() -> None:
     """Skip the test if the binding to libnghttp2 is not built, so that members run on h2."""
+    if os.environ.get("ETCDKIT_HTTP2") == "h2":
+        pytest.skip("ETCDKIT_HTTP2 turns the binding off")
     if fault := find_binding_fault():
         lack("binding", f"{fault} (`make dev` names the packages that compile it)")
 

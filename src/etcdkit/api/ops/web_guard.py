@@ -139,7 +139,7 @@ def is_browser_without_tls(headers: Mapping[bytes, bytes]) -> bool:
 
 def _may_be_rebound(scope: Scope, host: str, own_names: frozenset[str]) -> bool:
     """Return whether a browser asks for something worth protecting, under a name that an attacker may control."""
-    if scope["scheme"] in ("https", "wss") or is_safe_host(host, own_names):
+    if scope.get("scheme") in ("https", "wss") or is_safe_host(host, own_names):
         return False
     return is_browser_without_tls(dict(scope["headers"])) and not _is_harmless(scope, "")
 
