@@ -1,7 +1,7 @@
 """Apply wait: lets a request wait until all committed entries are applied.
 
 Lease requests need it: a lease may be granted by an entry that is committed but not applied yet. `advance` is called
-after every turn. The wait is short: if apply lags further behind, the request fails and may be sent again.
+at a turn's end. The wait is short: if apply lags further behind, the request fails and may be sent again.
 
 Upstream: EtcdServer.waitAppliedIndex, leasehttp.applyTimeout.
 """

@@ -445,7 +445,7 @@ class RaftLoop:
             self._to_apply.append(effects.apply)
 
     def _poll_backend(self) -> None:
-        """Advance the backend's commit for a short time in each turn, so that it keeps up with new changes."""
+        """Advance the backend's commit for a short time at a turn's end, so that it keeps up with new changes."""
         backend, now = self._backend, self._time()
         backend.poll(now)
         if not backend.has_work():

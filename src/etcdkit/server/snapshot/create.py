@@ -128,7 +128,7 @@ class SnapshotCreator:
         return self._short_segment_bytes > 0 and self._wal.written_bytes - self._recorded_wal_bytes > limit_bytes
 
     def maybe_create(self, applied_index: int, conf_state: ConfState) -> None:
-        """Continue with this member's own snapshot, or begin one if it is due. Call it after each turn."""
+        """Continue with this member's own snapshot, or begin one if it is due. Call it at a turn's end."""
         self._log_compactor.count(applied_index)  # also during the replay, whose entries it must read from disk
         if self._replay.is_running:
             return

@@ -87,7 +87,7 @@ class LogCompactor:
         self._dropped: list[Entry] = []  # removed from the log, and not freed yet
 
     def poll(self, applied_index: int, conf_state: ConfState) -> None:
-        """Compact the log if that is due, and free some removed entries. Call it after each turn."""
+        """Compact the log if that is due, and free some removed entries. Call it at a turn's end."""
         self.count(applied_index)
         if self._is_step_complete:
             self._is_step_complete = False

@@ -132,7 +132,7 @@ class Backend(Layers):
             self._committer.maybe_commit()
 
     def poll(self, now: float) -> None:
-        """Advance the commit and the jobs without blocking. Call it every turn; `now` is a monotonic clock."""
+        """Advance the commit and the jobs without blocking. Call it after applying; `now` is a monotonic clock."""
         if self.error is not None:
             raise StorageError(f"the backend has failed: {self.error}") from self.error
         if self.version.damage is not None:  # a view or a job has found it

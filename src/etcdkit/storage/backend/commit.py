@@ -8,7 +8,7 @@ thread runs only begin and commit: they block, and LMDB ties them to one thread.
 
 One transaction holds everything, including the consistent index, the term and the checksums.
 
-So `Backend.poll` must run in every turn, and commits keep up only if a turn's writes can be added in about 1 ms. Code
+So `Backend.poll` must follow each apply, and commits keep up only if a turn's writes can be added in about 1 ms. Code
 that waits for a commit must ask for it with `commit_soon`, because small changes wait for each other.
 """
 
